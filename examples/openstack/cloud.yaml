@@ -3,9 +3,10 @@
 #   users, compute nodes -> 192.0.2.10 -> HAProxy -> APIs on any control node
 #   compute nodes        -> 192.0.2.11 -> HAProxy -> RabbitMQ on any control node
 #   control services     -> 127.0.0.1  -> HAProxy -> all of these, and one Galera node
+#   tenants' clients     -> 198.51.100.x -> HAProxy -> their instances (through Octavia)
 #
 # The units are those of Debian's packages; disable them (`systemctl disable`), because
-# the cluster starts them. `scripts/openstack` runs this file unchanged. See
+# the cluster starts them. `scripts/openstack` runs this file. See
 # docs/howto/run-openstack.md.
 
 cluster:
@@ -53,6 +54,11 @@ load-balancers:
         members: [{resource: neutron-apis, port: 9696}]
         check: {path: /healthcheck, timeout: 5s}
         haproxy: {frontend: ["bind 127.0.0.1:13696"]}
+      octavia:
+        port: 13876
+        members: [{resource: octavia-apis, port: 9876}]
+        check: {path: /, timeout: 5s}
+        haproxy: {frontend: ["bind 127.0.0.1:13876"]}
   backend:
     address: 192.0.2.11
     # These clients never close a connection, so there is nothing to wait for.
@@ -76,6 +82,14 @@ load-balancers:
         algorithm: single
         members: [{resource: galera-cluster, role: promoted, port: 3306}]
         haproxy: {frontend: ["bind 127.0.0.1:13306"]}
+
+# What Octavia's tenants may use. The control nodes are attached to this provider
+# network, with addresses outside `member-networks`.
+load-balancer-api:
+  # Replace the id when you have created the subnet.
+  neutron-subnets: {00000000-0000-0000-0000-000000000000: 198.51.100.0/24}
+  member-networks: [198.51.100.64/26]
+  ports: [80, 443, 8000-8099]
 
 resources:
   galera:
@@ -103,12 +117,21 @@ resources:
     operations: {start: {timeout: 3m}}
   neutron-api:
     agent: clusterd:ApiService
-    params: {unit: neutron-api, url: "http://127.0.0.1:9696/healthcheck"}
+    params: {unit: neutron-api, url: "http://127.0.0.1:9696/healthcheck", timeout: 10s}
+    operations: {start: {timeout: 3m}}
+  octavia-api:
+    agent: clusterd:ApiService
+    params: {unit: octavia-api, url: "http://127.0.0.1:9876/", timeout: 10s}
+    operations: {start: {timeout: 3m}}
 
   # Workers read from the message queue and have no endpoint to check.
   nova-scheduler: {agent: "systemd:nova-scheduler"}
   nova-conductor: {agent: "systemd:nova-conductor"}
   nova-compute: {agent: "systemd:nova-compute"}
+  neutron-rpc-server: {agent: "systemd:neutron-rpc-server"}
+
+  # It creates the tenants' load balancers in this cluster. Only one may run.
+  octavia-driver-agent: {agent: "systemd:octavia-driver-agent"}
 
   # Forces a lost compute node down in Nova. With `evacuate: true` and a fence device, it
   # also fences the node and evacuates its instances.
@@ -129,24 +152,30 @@ clones:
   placement-apis: {resource: placement-api}
   nova-apis: {resource: nova-api}
   neutron-apis: {resource: neutron-api}
+  octavia-apis: {resource: octavia-api}
   # Not interleaved: a quorum queue gets replicas on the brokers that exist when the first
   # worker declares it, so the workers wait for all of them.
   nova-schedulers: {resource: nova-scheduler, interleave: false}
   nova-conductors: {resource: nova-conductor, interleave: false}
+  neutron-rpc-servers: {resource: neutron-rpc-server, interleave: false}
   nova-computes: {resource: nova-compute}
 
 tags:
   control: [
     api, api-proxy, backend, backend-proxy, galera-cluster, rabbitmq-cluster, memcacheds,
     keystones, glance-apis, placement-apis, nova-apis, neutron-apis, nova-schedulers,
-    nova-conductors, nova-recovery,
+    nova-conductors, nova-recovery, neutron-rpc-servers, octavia-apis, octavia-driver-agent,
   ]
-  database-clients: [keystones, glance-apis, placement-apis, nova-apis]
-  nova-workers: [nova-conductors, nova-schedulers]
+  database-clients: [
+    keystones, glance-apis, placement-apis, nova-apis, neutron-apis, octavia-apis,
+  ]
+  workers: [nova-conductors, nova-schedulers, neutron-rpc-servers]
 
 constraints:
   location:
     - {resource: control, when: {attribute: role, value: control}, score: 0}
+    # The addresses and proxies of the tenants' load balancers.
+    - {pattern: "^lb-", when: {attribute: role, value: control}, score: 0}
     - {resource: nova-computes, when: {attribute: role, value: compute}, score: 0}
   # These orders apply to a cold start and, reversed, to a standby. They are optional, so
   # a restart of the first resource does not restart the second. A start that still
@@ -156,6 +185,6 @@ constraints:
     - {first: backend-proxy, then: database-clients, kind: optional}
     - {first: galera-cluster, first-action: promote, then: database-clients, then-action: start, kind: optional}
     # Nova's workers exit if Keystone or Placement does not respond during their start.
-    - {first: keystones, then: nova-workers, kind: optional}
-    - {first: placement-apis, then: nova-workers, kind: optional}
-    - {first: rabbitmq-cluster, then: nova-workers, kind: optional}
+    - {first: keystones, then: workers, kind: optional}
+    - {first: placement-apis, then: workers, kind: optional}
+    - {first: rabbitmq-cluster, then: workers, kind: optional}

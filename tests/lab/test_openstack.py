@@ -6,18 +6,28 @@ alone keeps two cores busy while services start.
 
 import shutil
 import signal
+import sys
+import time
 from collections.abc import Iterator
 
 import pytest
 import yaml
 
 from scripts.lab.host import Host, LabError
+from scripts.lab.openstack.api import RequestError
 from scripts.lab.openstack.cloud import Cloud, running_cloud
 from scripts.lab.openstack.image import IMAGE
 from scripts.lab.openstack.scenarios import SCENARIOS, blackout
-from scripts.lab.openstack.settings import DATABASE_PASSWORD, EXAMPLE
-from scripts.lab.openstack.topology import BACKEND_VIP, CONTROLLERS
+from scripts.lab.openstack.settings import CERTIFICATES, DATABASE_PASSWORD
+from scripts.lab.openstack.tenant import Tenant
+from scripts.lab.openstack.topology import (
+    BACKEND_VIP,
+    CONTROLLERS,
+    PROVIDER_NETWORK,
+    VIP,
+)
 from scripts.lab.power_switch import PowerSwitch
+from tests.agents.certificates import certificate
 
 pytestmark = [
     pytest.mark.lab,
@@ -30,6 +40,7 @@ pytestmark = [
 
 COMPUTE = "bin/nova-compute"
 HOST = "OS-EXT-SRV-ATTR:host"
+MEMBER = f"{PROVIDER_NETWORK}.100"
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +109,7 @@ def test_power_cut_needs_at_most_one_retry_and_boots_work_again(
 def power_switch(cloud: Cloud) -> Iterator[PowerSwitch]:
     """Add a fence device for the compute nodes, and turn evacuation on."""
     switch = PowerSwitch(cloud)
-    document = yaml.safe_load((EXAMPLE / "cloud.yaml").read_text())
+    document = yaml.safe_load(cloud.configuration)
     names = [each.name for each in cloud.computes]
     document["cluster"]["properties"]["fencing-action"] = "off"
     document["nodes"] |= {name: {"kind": "remote"} for name in names}
@@ -106,12 +117,10 @@ def power_switch(cloud: Cloud) -> Iterator[PowerSwitch]:
     document["tags"]["control"].append("power")
     recovery = document["resources"]["nova-recovery"]["params"]
     recovery |= {"evacuate": True, "fence_delay": "30s"}
-    file = cloud.lab.directory / "with-evacuation.yaml"
-    file.write_text(yaml.safe_dump(document, sort_keys=False))
     try:
-        cloud.apply(file)
+        cloud.apply_text(yaml.safe_dump(document, sort_keys=False))
         yield switch
-        cloud.apply(EXAMPLE / "cloud.yaml")
+        cloud.apply_text(cloud.configuration)
     finally:
         switch.stop()
 
@@ -176,3 +185,254 @@ def test_instance_boots_after_all_controllers_lost_power(
     print(f"blackout {attempt + 1}: {seconds:.0f} s")  # noqa: T201
     assert cloud.api.server(before)["status"] == "ACTIVE"
     assert untouched.pids(COMPUTE) == worker
+
+
+class Site:
+    """A tenant's load balancer, whose member answers with the tenant's name."""
+
+    def __init__(self, cloud: Cloud, name: str, port: int) -> None:
+        self.cloud, self.name, self.tenant = cloud, name, Tenant(cloud, name)
+        pages = cloud.lab.directory / name
+        pages.mkdir()
+        (pages / "index.html").write_text(name)
+        serve = [sys.executable, "-m", "http.server", "-d", str(pages), str(port)]
+        cloud.lab.client.spawn(serve, pages / "log")
+        self.id = self.add("loadbalancers", "loadbalancer", vip_subnet_id=cloud.subnet)
+        self.address = self.tenant.balancers()[0]["vip_address"]
+        http = {"protocol": "HTTP", "loadbalancer_id": self.id}
+        self.pool = self.add("pools", "pool", lb_algorithm="ROUND_ROBIN", **http)
+        self.listener = self.add(
+            "listeners", "listener", protocol_port=80, default_pool_id=self.pool, **http
+        )
+        self.members = f"pools/{self.pool}/members"
+        self.add(self.members, "member", address=MEMBER, protocol_port=port)
+        check = {"type": "HTTP", "delay": 2, "timeout": 2, "max_retries": 1}
+        self.add("healthmonitors", "healthmonitor", pool_id=self.pool, **check)
+
+    def add(self, path: str, kind: str, **fields) -> str:
+        created = self.tenant.create(path, kind, **fields)
+        self.tenant.settle()
+        assert self.show(f"{path}/{created}")["provisioning_status"] == "ACTIVE"
+        return created
+
+    def show(self, path: str):
+        (found,) = self.tenant.request("GET", path).values()
+        return found
+
+    def get(self, url: str = "http://{}/", *options: str) -> str:
+        command = ["curl", "-s", "--noproxy", "*", "-m", "3", *options]
+        client = self.cloud.lab.client
+        return client.run([*command, url.format(self.address)], check=False).stdout
+
+    def await_service(self) -> None:
+        self.cloud.eventually(f"{self.name}'s page", lambda: self.get() == self.name)
+
+    def await_online(self) -> None:
+        self.cloud.eventually(
+            "ONLINE",
+            lambda: [e["operating_status"] for e in self.tenant.settle()] == ["ONLINE"],
+        )
+
+
+@pytest.fixture(scope="module")
+def sites(cloud: Cloud) -> list[Site]:
+    return [Site(cloud, "red", 8081), Site(cloud, "blue", 8082)]
+
+
+def test_each_project_gets_traffic_and_sees_only_its_load_balancer(sites) -> None:
+    for site, other in (sites, sites[::-1]):
+        assert site.get() == site.name
+        assert [each["id"] for each in site.tenant.balancers()] == [site.id]
+        for method in ("GET", "DELETE"):
+            with pytest.raises(RequestError, match="403"):
+                site.tenant.request(method, f"loadbalancers/{other.id}")
+        site.await_online()
+        stats = f"loadbalancers/{site.id}/stats"
+        site.cloud.eventually(
+            "counters", lambda s=site, p=stats: s.show(p)["bytes_out"]
+        )
+
+
+def test_project_cannot_publish_a_management_address(cloud, sites) -> None:
+    site, other = sites
+    for address in (
+        *(VIP, CONTROLLERS["control1"], f"::ffff:{VIP}", "127.0.0.1"),
+        *(f"{PROVIDER_NETWORK}.1", site.address, other.address),
+    ):
+        for fields in ({}, {"address": MEMBER, "monitor_address": address}):
+            with pytest.raises(RequestError, match="501"):
+                site.tenant.create(
+                    site.members,
+                    "member",
+                    **{"address": address, "protocol_port": 3306, **fields},
+                )
+
+    assert len(site.tenant.request("GET", site.members)["members"]) == 1
+    for address in (site.address, f"{PROVIDER_NETWORK}.1"):
+        for host in (cloud.lab.client, cloud.controllers[0]):
+            assert not _can_connect(host, address, 5000)
+
+
+def test_tenant_network_is_refused_and_leaves_no_port(sites) -> None:
+    api = sites[0].tenant.api
+    network = api.create("network", "/v2.0/networks", "network", name="own")
+    subnet = api.create(
+        *("network", "/v2.0/subnets", "subnet"),
+        network_id=network,
+        ip_version=4,
+        cidr=f"{PROVIDER_NETWORK}.0/24",
+    )
+    member = {"address": MEMBER, "protocol_port": 1, "subnet_id": subnet}
+
+    with pytest.raises(RequestError, match="tenant networks are not supported"):
+        sites[0].tenant.create("loadbalancers", "loadbalancer", vip_subnet_id=subnet)
+    with pytest.raises(RequestError, match="tenant networks are not supported"):
+        sites[0].tenant.create(sites[0].members, "member", **member)
+
+    ports = api.request("GET", "network", f"/v2.0/ports?network_id={network}")
+    assert ports["ports"] == []
+
+
+def test_certificate_and_policy_work_and_are_removed(cloud, sites) -> None:
+    site = sites[0]
+    file = certificate(cloud.lab.directory / "red.pem", days=1, host="red.test")
+    key, chain = sorted(
+        (f"-----BEGIN{e}" for e in file.read_text().split("-----BEGIN")[1:]),
+        key=lambda each: "CERTIFICATE" in each,
+    )
+    for host in cloud.controllers:
+        host.write(f"{CERTIFICATES}/red.crt", chain)
+        host.write(f"{CERTIFICATES}/red.key", key)
+    secrets = cloud.controllers[0].path("/etc/clusterd/secrets")
+
+    listener = site.add(
+        *("listeners", "listener"),
+        loadbalancer_id=site.id,
+        protocol="TERMINATED_HTTPS",
+        protocol_port=443,
+        default_pool_id=site.pool,
+        default_tls_container_ref="red",
+    )
+    rule = {"type": "PATH", "compare_type": "STARTS_WITH", "value": "/admin"}
+    policy = site.add("l7policies", "l7policy", listener_id=listener, action="REJECT")
+    site.add(f"l7policies/{policy}/rules", "rule", **rule)
+
+    tls = ("--cacert", str(file), "--resolve", f"red.test:443:{site.address}")
+    assert site.get("https://red.test/", *tls) == "red"
+    assert " 403 " in site.get("https://red.test/admin", "-i", *tls)
+    assert len(list(secrets.glob("octavia-*"))) == 1
+
+    redirect = {"action": "REDIRECT_TO_URL", "redirect_url": "https://blue.test/"}
+    site.tenant.request("PUT", f"l7policies/{policy}", {"l7policy": redirect})
+    site.tenant.settle()
+    assert "https://blue.test/" in site.get("https://red.test/admin", "-i", *tls)
+
+    site.tenant.request("DELETE", f"listeners/{listener}")
+    site.tenant.settle()
+    assert site.get("https://red.test/", *tls) == ""
+    assert not list(secrets.glob("octavia-*"))
+
+
+def test_one_request_creates_all_kinds_and_each_can_change(cloud, sites) -> None:
+    tenant = Tenant(cloud, "green")
+    pool = {"name": "a", "protocol": "HTTP", "lb_algorithm": "ROUND_ROBIN"}
+    pool["members"] = [{"address": MEMBER, "protocol_port": 8082}]
+    pool["healthmonitor"] = {"type": "TCP", "delay": 2, "timeout": 2, "max_retries": 1}
+    rule = {"type": "HEADER", "key": "X", "compare_type": "EQUAL_TO", "value": "1"}
+    listener = {"protocol": "HTTP", "protocol_port": 80, "default_pool": pool}
+    listener["l7policies"] = [{"action": "REJECT", "rules": [rule]}]
+    fields = {"vip_subnet_id": cloud.subnet, "listeners": [listener]}
+
+    created = tenant.create("loadbalancers", "loadbalancer", **fields)
+    address = tenant.settle()[0]["vip_address"]
+
+    path = ""
+    for plural, kind, change in (
+        ("loadbalancers", "loadbalancer", {"name": "green"}),
+        ("listeners", "listener", {"allowed_cidrs": [f"{MEMBER}/32"]}),
+        ("healthmonitors", "healthmonitor", {"delay": 3}),
+        ("pools", "pool", {"session_persistence": {"type": "SOURCE_IP"}}),
+        ("{}/members", "member", {"weight": 2}),
+        ("l7policies", "l7policy", {"name": "closed"}),
+        ("{}/rules", "rule", {"value": "2"}),
+    ):
+        collection = plural.format(path)
+        (found,) = tenant.request("GET", collection)[plural.removeprefix("{}/")]
+        path = f"{collection}/{found['id']}"
+        tenant.request("PUT", path, {kind: change})
+        tenant.settle()
+        assert tenant.request("GET", path)[kind]["provisioning_status"] == "ACTIVE"
+    assert sites[0].get(f"http://{address}/", "-H", "X: 1") == "blue"
+    assert " 403 " in sites[0].get(f"http://{address}/", "-i", "-H", "X: 2")
+    tenant.request("DELETE", f"loadbalancers/{created}?cascade=true")
+    assert tenant.settle() == []
+
+
+def test_changes_converge_after_the_cluster_api_was_down(cloud, sites) -> None:
+    site = sites[0]
+    members = [
+        {"address": MEMBER, "protocol_port": 8081},
+        {"address": MEMBER, "protocol_port": 8082},
+        {"address": VIP, "protocol_port": 13000},
+    ]
+    for host in cloud.controllers:
+        host.run(["systemctl", "stop", "clusterd-web"])
+
+    site.tenant.request("PUT", site.members, {"members": members})
+    assert site.tenant.balancers()[0]["provisioning_status"] == "PENDING_UPDATE"
+    for host in cloud.controllers:
+        host.run(["systemctl", "start", "clusterd-web"])
+
+    assert site.tenant.settle()[0]["provisioning_status"] == "ACTIVE"
+    listed = site.tenant.request("GET", site.members)["members"]
+    statuses = {each["protocol_port"]: each["provisioning_status"] for each in listed}
+    assert statuses == {8081: "ACTIVE", 8082: "ACTIVE", 13000: "ERROR"}
+    cloud.eventually("both", lambda: {site.get() for _ in range(4)} == {"red", "blue"})
+
+    site.tenant.request("PUT", site.members, {"members": members[:1]})
+    site.tenant.settle()
+    assert {site.get() for _ in range(4)} == {"red"}
+    assert len(site.tenant.request("GET", site.members)["members"]) == 1
+
+
+def test_load_balancers_survive_power_cuts(cloud, sites) -> None:
+    holder = cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}")
+    holder.power_cut()
+    for site in sites:
+        site.await_service()
+    assert cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}") not in (holder, None)
+    cloud.power_on(holder)
+    cloud.await_recovery()
+
+    for host in cloud.controllers:
+        host.black_hole()
+    for host in cloud.controllers:
+        host.power_cut()
+    began = time.monotonic()
+    for host in cloud.controllers:
+        cloud.power_on(host)
+    for site in sites:
+        site.await_service()
+    print(f"tenants served {time.monotonic() - began:.0f} s after power-on")  # noqa: T201
+    cloud.await_recovery()
+    for site in sites:
+        site.await_online()
+
+
+def test_failover_moves_the_address_and_deletion_frees_all(cloud, sites) -> None:
+    site, other = sites
+    name = f"lb-{site.id[:8]}"
+    before = cloud.holder(cloud.status(), name)
+
+    cloud.api.request(
+        "PUT", "load-balancer", f"/v2/lbaas/loadbalancers/{site.id}/failover"
+    )
+    assert site.tenant.settle()[0]["provisioning_status"] == "ACTIVE"
+    assert cloud.holder(cloud.status(), name) is not before
+    assert site.get() == site.name
+
+    site.tenant.request("DELETE", f"loadbalancers/{site.id}?cascade=true")
+    assert site.tenant.settle() == []
+    assert name not in str(cloud.status()["resources"])
+    assert site.tenant.api.request("GET", "network", "/v2.0/ports")["ports"] == []
+    assert (site.get(), other.get()) == ("", other.name)

@@ -21,23 +21,31 @@ class RequestError(LabError):
 
 
 class OpenStack:
-    """Sends requests as `admin`, each on a new connection, without retries."""
+    """Sends requests each on a new connection, without retries.
+
+    `user` is also the name of the user's project.
+    """
 
     def __init__(
-        self, host: Host, address: str = VIP, ports: dict[str, int] = PORTS
+        self,
+        host: Host,
+        address: str = VIP,
+        ports: dict[str, int] = PORTS,
+        user: str = "admin",
     ) -> None:
         self._host = host
         self._address = address
         self._ports = ports
+        self._user = user
         self._token = ""
         self.timeout = TIMEOUT
 
     def log_in(self) -> None:
         """Get a new token for the following requests."""
-        admin = {"name": "admin", "domain": {"id": "default"}}
-        user = {"user": admin | {"password": PASSWORD}}
+        named = {"name": self._user, "domain": {"id": "default"}}
+        user = {"user": named | {"password": PASSWORD}}
         identity = {"methods": ["password"], "password": user}
-        body = {"auth": {"identity": identity, "scope": {"project": admin}}}
+        body = {"auth": {"identity": identity, "scope": {"project": named}}}
         self.request("POST", "identity", "/v3/auth/tokens", body)
 
     def request(
@@ -63,7 +71,7 @@ class OpenStack:
             with connection.getresponse() as response:
                 text = response.read()
             if response.status >= 400:
-                raise RequestError(f"{method} {path}: {response.status} {text[:200]!r}")
+                raise RequestError(f"{method} {path}: {response.status} {text[:400]!r}")
             document: Document = json.loads(text or "{}")
         except (OSError, HTTPException, ValueError) as error:
             raise RequestError(f"{method} {path}: {error!r}") from None
@@ -71,6 +79,10 @@ class OpenStack:
             connection.close()
         self._token = response.getheader("X-Subject-Token") or self._token
         return document
+
+    def create(self, service: str, path: str, kind: str, **fields: object) -> str:
+        """Create an object that is wrapped in the key `kind`; return its ID."""
+        return str(self.request("POST", service, path, {kind: fields})[kind]["id"])
 
     def nova(self, method: str, path: str, body: object = None) -> Document:
         """Send a request to Nova."""

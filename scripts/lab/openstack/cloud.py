@@ -4,6 +4,7 @@ import contextlib
 import json
 import shutil
 import subprocess
+import sysconfig
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
@@ -22,16 +23,24 @@ from scripts.lab.openstack.settings import (
     PORTS,
     configure,
 )
-from scripts.lab.openstack.topology import COMPUTES, CONTROLLERS, CloudLab, cloud_lab
+from scripts.lab.openstack.topology import (
+    COMPUTES,
+    CONTROLLERS,
+    PROVIDER_NETWORK,
+    CloudLab,
+    cloud_lab,
+)
 from scripts.lab.power_switch import AGENT
 from scripts.lab.waiting import wait_until
 
-START_TIMEOUT = 420.0
+START_TIMEOUT = 600.0
 """Seconds for all services to start."""
 QUEUE_POLICY = (
     *("rabbitmqctl", "set_policy", "--apply-to", "queues", "mirrored"),
     *("^", '{"ha-mode": "all", "ha-sync-mode": "automatic"}'),
 )
+
+_NO_SUBNET = "00000000-0000-0000-0000-000000000000"
 
 T = TypeVar("T")
 
@@ -45,7 +54,14 @@ class Cloud(Cluster):
         self.controllers = [each for each in lab.hosts if each.name in CONTROLLERS]
         self.computes = [each for each in lab.hosts if each.name in COMPUTES]
         self.api = OpenStack(lab.client)
+        self.subnet = _NO_SUBNET
+        """The ID of the provider subnet."""
         self._image = ""
+
+    @property
+    def configuration(self) -> str:
+        """The example, with the ID of the provider subnet."""
+        return (EXAMPLE / "cloud.yaml").read_text().replace(_NO_SUBNET, self.subnet)
 
     def install(self) -> None:
         """Configure the services and start clusterd on every host."""
@@ -54,7 +70,11 @@ class Cloud(Cluster):
             _install_clusterd(host)
         install_seed(self.controllers)
         for host in self.controllers:
-            host.run(["systemctl", "enable", "--now", "nftables"])
+            host.run(["systemctl", "enable", "--now", "nftables", "clusterd-web"])
+            packages = Path(sysconfig.get_path("purelib")).glob("clusterd*")
+            host.run(
+                ["ln", "-s", *map(str, packages), "/usr/lib/python3/dist-packages"]
+            )
 
     def deploy(self) -> None:
         """Form the cluster, apply the example and wait until it runs."""
@@ -71,11 +91,17 @@ class Cloud(Cluster):
             first.run(
                 ["sh", "-c", f"printf %s {PASSWORD} | clusterctl secret set {name}"]
             )
-        self.apply(EXAMPLE / "cloud.yaml")
+        self._create_octavia_token()
+        self.apply_text(self.configuration)
         first.run(QUEUE_POLICY, timeout=120)
         discover = ("nova-manage", "cell_v2", "discover_hosts")
         first.run(["runuser", "-u", "nova", "--", *discover], timeout=120)
+        usual, self.api.timeout = self.api.timeout, 60.0  # First requests load code.
+        self.api.log_in()
         self._create_image_and_flavor()
+        self._create_provider_subnet()
+        self.api.timeout = usual
+        self.apply_text(self.configuration)
 
     def launch(self, node: Host) -> subprocess.Popen[bytes]:
         """Follow the journal of a host that has booted; systemd starts the daemon."""
@@ -167,8 +193,10 @@ class Cloud(Cluster):
             "no instance", lambda: not self.api.nova("GET", "/servers")["servers"]
         )
 
-    def apply(self, file: Path) -> None:
+    def apply_text(self, text: str) -> None:
         """Apply a configuration and wait until everything runs."""
+        file = self.lab.directory / "cloud.yaml"
+        file.write_text(text)
         words = ("config", "apply", str(file), "--yes", "--no-wait")
         self.ctl(self.controllers[0], *words, timeout=120)
         self.await_convergence()
@@ -187,19 +215,46 @@ class Cloud(Cluster):
 
     def _create_image_and_flavor(self) -> None:
         api = self.api
-        usual, api.timeout = api.timeout, 60.0  # First requests load more code.
-        api.log_in()
         image = {"name": "empty", "disk_format": "raw", "container_format": "bare"}
         self._image = api.request("POST", "image", "/v2/images", image)["id"]
         api.request("PUT", "image", f"/v2/images/{self._image}/file", bytes(1024))
         flavor = {"id": "tiny", "name": "tiny", "ram": 64, "vcpus": 1, "disk": 1}
         api.nova("POST", "/flavors", {"flavor": flavor})
-        api.timeout = usual
+
+    def _create_octavia_token(self) -> None:
+        first, file = self.controllers[0], "/etc/octavia/clusterd.token"
+        self.ctl(first, "user", "create", "octavia", "--role", "admin")
+        token = self.ctl(first, "user", "token", "octavia", "--only", "load-balancers")
+        for host in self.controllers:
+            host.run(["install", "-m", "600", "-o", "octavia", "/dev/null", file])
+            host.write(file, token.stdout)
+
+    def _create_provider_subnet(self) -> None:
+        flat = {
+            "provider:network_type": "flat",
+            "provider:physical_network": "provider",
+        }
+        network = self.api.create(
+            "network", "/v2.0/networks", "network", name="provider", shared=True, **flat
+        )
+        pool = {"start": f"{PROVIDER_NETWORK}.64", "end": f"{PROVIDER_NETWORK}.95"}
+        self.subnet = self.api.create(
+            *("network", "/v2.0/subnets", "subnet"),
+            name="provider",
+            network_id=network,
+            ip_version=4,
+            cidr=f"{PROVIDER_NETWORK}.0/24",
+            allocation_pools=[pool],
+            gateway_ip=None,
+            enable_dhcp=False,
+        )
 
 
 def _install_clusterd(host: ImageHost) -> None:
     """Follow docs/howto/install.md, with this checkout's installation."""
-    host.run(["ln", "-s", str(BIN / "clusterd"), str(BIN / "clusterctl"), "/usr/bin"])
+    host.run(["chmod", "o+x", "/root"])  # The host's own; Python may be mounted there.
+    commands = (str(BIN / each) for each in ("clusterd", "clusterctl", "clusterd-web"))
+    host.run(["ln", "-s", *commands, "/usr/bin"])
     host.run(["ln", "-s", str(AGENT), "/usr/sbin"])
     host.run(["cp", "-rT", str(ROOT / "packaging/systemd"), "/etc/systemd/system"])
     host.run(["systemctl", "enable", "--now", "clusterd", "clusterd-drain"])

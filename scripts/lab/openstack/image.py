@@ -19,6 +19,7 @@ PACKAGES = (
     *("haproxy", "memcached", "mariadb-server", "galera-4", "rabbitmq-server"),
     *("keystone", "glance-api", "placement-api", "python3-pymysql", "python3-memcache"),
     *("nova-api", "nova-scheduler", "nova-conductor", "nova-compute"),
+    *("neutron-server", "octavia-api", "octavia-driver-agent"),
     "nova-compute-ironic",  # The smallest hypervisor package; its driver is not used.
 )
 

@@ -21,13 +21,15 @@ from scripts.lab.openstack.settings import (
 from scripts.lab.openstack.topology import ADDRESSES, VIP, cloud_lab
 from scripts.lab.waiting import wait_until
 
-_DATABASES = ("keystone", "glance", "placement", "nova", "nova_api", "nova_cell0")
+_USERS = ("glance", "placement", "nova", "neutron", "octavia")
+_DATABASES = (*_USERS, "keystone", "nova_api", "nova_cell0")
 _SERVICES = {
     "identity": "/v3",
     "image": "",
     "placement": "",
     "compute": "/v2.1",
     "network": "",
+    "load-balancer": "",
 }
 """The path of each service type's endpoint."""
 _KEYS = ("etc/keystone/fernet-keys", "etc/keystone/credential-keys")
@@ -44,8 +46,10 @@ _MANAGE = (
     "nova-manage cell_v2 map_cell0",
     "nova-manage cell_v2 create_cell --name cell1",
     "nova-manage db sync",
+    "neutron-db-manage upgrade heads",
+    "octavia-db-manage upgrade head",
 )
-_TIMEOUT = 300.0
+_TIMEOUT = 600.0
 
 SEED = cache_path(
     "seed",
@@ -112,16 +116,14 @@ def _create_catalog(api: OpenStack) -> None:
         return True
 
     def create(kind: str, **fields: str) -> str:
-        return str(
-            api.request("POST", "identity", f"/v3/{kind}s", {kind: fields})[kind]["id"]
-        )
+        return api.create("identity", f"/v3/{kind}s", kind, **fields)
 
     api.timeout = _TIMEOUT
     wait_until("a token", can_log_in, timeout=90, interval=1, error=LabError)
     project = create("project", name="service", domain_id="default")
     (admin,) = api.request("GET", "identity", "/v3/roles?name=admin")["roles"]
     roles = (admin["id"], create("role", name="service"))
-    for name in ("glance", "placement", "nova"):
+    for name in _USERS:
         user = create("user", name=name, domain_id="default", password=PASSWORD)
         for role in roles:
             api.request(

@@ -5,7 +5,6 @@ addresses, and small process counts: five hosts share one machine.
 """
 
 import re
-from pathlib import Path
 
 from scripts.lab.cluster import ROOT
 from scripts.lab.openstack.host import ImageHost
@@ -21,12 +20,15 @@ EXAMPLE = ROOT / "examples/openstack"
 PASSWORD = "only-for-the-lab"  # noqa: S105
 DATABASE_PASSWORD = "only-for-controllers"  # noqa: S105
 LOOPBACK = "127.0.0.1"
+CERTIFICATES = "/etc/octavia/certificates"
+"""Without Barbican, the reference NAME stands for NAME.crt and NAME.key here."""
 PORTS = {
     "identity": 13000,
     "image": 13292,
     "placement": 13778,
     "compute": 13774,
     "network": 13696,
+    "load-balancer": 13876,
     "database": 13306,
     "messaging": 13672,
 }
@@ -36,16 +38,22 @@ _UWSGI = {
     "keystone/keystone": (1, 8),
     "placement/placement-api": (1, 4),
     "nova/nova-api": (3, 1),
+    "neutron/neutron-api": (2, 1),
+    "octavia/octavia-api": (1, 4),
 }
 """Processes and threads; Debian has 8 to 16 processes."""
 _MEMCACHED = ",".join(f"{each}:11211" for each in CONTROLLERS.values())
-_NEUTRON_UNIT = """\
-[Unit]
-Description=Stub of the Neutron API
-[Service]
-ExecStart=/usr/bin/python3 /usr/local/lib/neutron_stub.py
-User=nova
+_ML2 = """\
+[ml2]
+type_drivers = flat,vxlan
+tenant_network_types = vxlan
+extension_drivers = port_security
+[ml2_type_flat]
+flat_networks = provider
+[ml2_type_vxlan]
+vni_ranges = 1:100
 """
+"""No mechanism driver: no guest runs, so no port is bound."""
 _SMALL_DATABASE = """
 innodb_buffer_pool_size = 96M
 innodb_log_file_size = 16M
@@ -91,14 +99,14 @@ def _configure_apis(host: ImageHost) -> None:
     _write_service(host, "placement/placement", placement)
     nova = _nova(host) + _authtoken("nova") + _database("database", "nova")
     _write_service(host, "nova/nova", nova + _database("api_database", "nova_api"))
+    _write_service(host, "neutron/neutron", _neutron())
+    host.write("/etc/neutron/plugins/ml2/ml2_conf.ini", _ML2)
+    _write_service(host, "octavia/octavia", _example("octavia.conf") + _octavia())
     for name, (processes, threads) in _UWSGI.items():
         file = host.path(f"/etc/{name}-uwsgi.ini")
         packaged = re.sub(r"(?m)^(processes|threads) *=.*\n", "", file.read_text())
         added = f"processes = {processes}\nthreads = {threads}\n{_example('uwsgi.ini')}"
         file.write_text(f"{packaged}\n{added}")
-    stub = Path(__file__).with_name("neutron_stub.py")
-    host.write("/usr/local/lib/neutron_stub.py", stub.read_text())
-    host.write("/etc/systemd/system/neutron-api.service", _NEUTRON_UNIT)
     host.run(["chown", "glance:", str(IMAGE_STORE)])
 
 
@@ -164,6 +172,33 @@ default_store = file
 filesystem_store_datadir = {IMAGE_STORE}
 [paste_deploy]
 flavor = keystone
+"""
+
+
+def _neutron() -> str:
+    return f"""{_database("database", "neutron")}{_authtoken("neutron")}
+{_account("nova", "neutron", LOOPBACK)}endpoint_type = internal
+[DEFAULT]
+core_plugin = ml2
+transport_url = rabbit://openstack:{PASSWORD}@{LOOPBACK}:{PORTS["messaging"]}/
+api_workers = 1
+rpc_workers = 1
+rpc_state_report_workers = 0
+[oslo_concurrency]
+lock_path = /var/lock/neutron
+[oslo_messaging_notifications]
+driver = noop
+"""
+
+
+def _octavia() -> str:
+    return f"""{_database("database", "octavia")}{_authtoken("octavia")}
+{_account("service_auth", "octavia", LOOPBACK)}
+[neutron]
+endpoint_type = internal
+[certificates]
+cert_manager = local_cert_manager
+storage_path = {CERTIFICATES}
 """
 
 

@@ -16,6 +16,8 @@ BACKEND_VIP = "192.0.2.11"
 CONTROLLERS = {f"control{n}": f"192.0.2.{n}" for n in (1, 2, 3)}
 COMPUTES = {f"compute{n}": f"192.0.2.2{n}" for n in (1, 2)}
 ADDRESSES = CONTROLLERS | COMPUTES
+PROVIDER_NETWORK = "198.51.100"
+"""The second link, which the controllers and the client have."""
 IMAGE_STORE = Path("/var/lib/glance/images")
 """One directory for all controllers, as a shared file system would provide."""
 
@@ -30,18 +32,22 @@ class CloudLab(Lab):
 
     def _host(self, name: str, number: int) -> Host:
         assert self._switch is not None
+        switch, second = self._switch.pid, f"{PROVIDER_NETWORK}.{number}"
         if number > len(ADDRESSES):
+            disk = self.directory / name
             return Host(
-                name, "192.0.2.100", self.directory / name, self._switch.pid, number
+                name, "192.0.2.100", disk, switch, number, second_address=second
             )
         name, address = list(ADDRESSES.items())[number - 1]
         mounts = {self.directory: self.directory}
         if name in CONTROLLERS:
             mounts[IMAGE_STORE] = self.directory / "images"
             mounts[IMAGE_STORE].mkdir(exist_ok=True)
-        disk = self.directory / name
         return ImageHost(
-            name, address, disk, self._switch.pid, number, image=IMAGE, mounts=mounts
+            *(name, address, self.directory / name, switch, number),
+            second_address=second if name in CONTROLLERS else "",
+            image=IMAGE,
+            mounts=mounts,
         )
 
 

@@ -4,106 +4,25 @@
 """
 
 import json
-import shutil
-import sys
-from collections.abc import Iterator
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
-from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
-from scripts.lab.cluster import BIN, ROOT, Cluster
-from scripts.lab.host import Host
-from scripts.lab.topology import NETWORK, lab
-
-CLIENTS = ROOT / ".venv/openstack/bin"
-ENDPOINT = "http://127.0.0.1:7440"
-TIMEOUT = 120.0
-VIP = f"{NETWORK}.65"
-SETTINGS = f"load-balancer-api:\n  address-ranges: {{default: {NETWORK}.64/28}}\n"
+from scripts.lab.cluster import BIN
+from tests.lab.octavia_cloud import (
+    CLIENTS,
+    ENDPOINT,
+    SETTINGS,
+    TIMEOUT,
+    VIP,
+    running_cloud,
+)
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.skipif(not CLIENTS.is_dir(), reason="run scripts/prepare all"),
 ]
-
-
-@dataclass
-class Cloud:
-    """A cluster whose nodes each run a backend on port 8080 and the web process."""
-
-    cluster: Cluster
-    token: str = ""
-
-    def ctl(self, *words: str) -> str:
-        node = self.cluster.lab.alive()[0]
-        return self.cluster.ctl(node, *words, timeout=TIMEOUT).stdout
-
-    def issue_token(self) -> None:
-        self.ctl("user", "create", "cloud", "--role", "admin")
-        issued = self.ctl(
-            "user", "token", "cloud", "--only=load-balancers", "-o", "json"
-        )
-        self.token = json.loads(issued)["token"]
-
-    def apply(self, text: str, *options: str) -> None:
-        file = self.cluster.lab.directory / "cluster.yaml"
-        file.write_text(text)
-        self.ctl("config", "apply", str(file), "--yes", "--wait", *options)
-
-    def openstack(self, line: str, *, check: bool = True) -> str:
-        """Run `openstack loadbalancer`; return its output, or else its error."""
-        command = [str(CLIENTS / "openstack"), "--os-auth-type", "admin_token"]
-        command += ["--os-endpoint", ENDPOINT, f"--os-token={self.token}"]
-        command += ["loadbalancer", *line.split()]
-        done = self.cluster.lab.nodes[0].run(command, check=False, timeout=TIMEOUT)
-        assert (done.returncode == 0) == check, (line, done.stderr)
-        return (done.stdout if check else done.stderr).strip()
-
-    def sdk(self, node: Host, *words: str):
-        """Run a step of `octavia_sdk_steps.py` on a node and return its result."""
-        script = Path(__file__).with_name("octavia_sdk_steps.py")
-        command = [str(CLIENTS / "python"), str(script), ENDPOINT, self.token, *words]
-        return json.loads(node.run(command, timeout=TIMEOUT).stdout)
-
-    def answers(self, ip: str = VIP, path: str = "/") -> set[str]:
-        """Return the backends, statuses or errors that answer six requests."""
-        client = self.cluster.lab.client
-        assert client is not None
-        requests = json.dumps([[ip, 80, path, "", ""]] * 6)
-        command = [sys.executable, "-IS", "/srv/named_backend.py", "ask", requests]
-        return {name for name, _ in json.loads(client.run(command).stdout)}
-
-    def await_answers(self, *names: str, ip: str = VIP) -> None:
-        self.cluster.wait(f"{names}", lambda: self.answers(ip) == {*names}, TIMEOUT)
-
-    def has_address(self, ip: str) -> bool:
-        shown = (
-            each.run(["ip", "address"]).stdout for each in self.cluster.lab.alive()
-        )
-        return any(f" {ip}/" in each for each in shown)
-
-
-@contextmanager
-def running_cloud() -> Iterator[Cloud]:
-    with lab() as built:
-        cluster = Cluster(built)
-        cluster.start_all()
-        cluster.form()
-        for host in (*built.nodes, built.client):
-            shutil.copy(Path(__file__).with_name("named_backend.py"), host.disk / "srv")
-        logs = [built.directory / f"{each.name}-web.log" for each in built.nodes]
-        for node, log in zip(built.nodes, logs, strict=True):
-            node.spawn([sys.executable, "/srv/named_backend.py", "serve", "8080"], log)
-            node.spawn([str(BIN / "clusterd-web")], log)
-        cluster.wait(
-            "the web processes",
-            lambda: all("listening" in each.read_text() for each in logs),
-            TIMEOUT,
-        )
-        yield Cloud(cluster)
 
 
 def test_command_line_creates_changes_and_deletes_a_load_balancer():
@@ -204,3 +123,40 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
         assert cloud.sdk(node, "delete") == [objects["web"]]
         assert not any(map(cloud.has_address, others))
         assert cloud.answers() == {"n1", "n2", "n3"}
+
+
+@pytest.mark.long
+def test_ansible_modules_change_nothing_on_a_second_run(tmp_path):
+    pip = [BIN / "pip", "install", "-q", "--no-deps", "--no-compile", "ansible"]
+    subprocess.run([*pip, "--target", tmp_path], check=True)
+    with running_cloud() as cloud:
+        node = cloud.cluster.lab.nodes[0]
+        cloud.apply(SETTINGS)
+        cloud.issue_token()
+        login = {"endpoint": ENDPOINT, "token": cloud.token}
+        check = {"delay": 2, "resp_timeout": 2, "max_retries": 1}
+        modules = {
+            "loadbalancer": {"vip_subnet": "default"},
+            "lb_listener": {
+                "load_balancer": "a",
+                "protocol": "HTTP",
+                "protocol_port": 80,
+            },
+            "lb_pool": {"listener": "a", "protocol": "HTTP"},
+            "lb_member": {"pool": "a", "address": node.address, "protocol_port": 8080},
+            "lb_health_monitor": {"pool": "a", "type": "HTTP", **check},
+        }
+        common = {"name": "a", "auth_type": "admin_token", "auth": login}
+        tasks = [{f"openstack.cloud.{k}": v | common} for k, v in modules.items()]
+        play = {"hosts": "localhost", "gather_facts": False, "tasks": tasks}
+        file = tmp_path / "play.json"
+        file.write_text(json.dumps([play]))
+        command = ["env", "LC_ALL=C.UTF-8", f"ANSIBLE_COLLECTIONS_PATH={tmp_path}"]
+        command += [str(BIN / "ansible-playbook"), str(file)]
+        command += ["-e", f"ansible_python_interpreter={CLIENTS}/python"]
+
+        first, second = (node.run(command, timeout=3 * TIMEOUT) for _ in range(2))
+
+        assert "changed=5" in first.stdout
+        assert "changed=0" in second.stdout
+        assert cloud.answers() == {node.name}

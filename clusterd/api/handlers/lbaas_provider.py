@@ -30,6 +30,7 @@ from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.secret_changes import commit_secret
 from clusterd.balancing.config_file import secret_uses
 from clusterd.config.load_balancers.values import SECRET_PREFIX
+from clusterd.model.api_balancer import UUID
 from clusterd.model.user import Role
 from clusterd.net.errors import CertificateError
 from clusterd.state.formats import FORMAT_3
@@ -119,6 +120,8 @@ async def put(context: RequestContext, *, objects: Json) -> _Report:
 @_provider("provider-delete", Role.ADMIN, witness_may_not=_EDIT)
 async def delete(context: RequestContext, *, id_: str) -> _Report:
     """Delete a load balancer and its secrets; it is reported until it has stopped."""
+    if not UUID.fullmatch(id_):  # It must not match the name of an operator's secret.
+        raise usage_error("`id` must be a UUID")
     await context.isolated(_delete, id_)
     await _delete_unused_secrets(context, id_)
     return await context.isolated(_report, id_)

@@ -79,6 +79,13 @@ def test_tenant_cannot_name_a_secret_of_the_cluster(api, verb, reference):
     assert "default_tls_container_ref" in fault.text
 
 
+def test_deletion_cannot_reach_a_secret_of_the_operator(api):
+    api.call("secret-set", name="octavia-db-password", value="hunter2")
+
+    assert "UUID" in api.fault("provider-delete", id="db").text
+    assert api.backend.replicated.secrets["octavia-db-password"].stamp
+
+
 def test_neither_api_changes_the_other_ones_load_balancers(api):
     own = api.build()
     api.call("provider-put", objects=TREE)

@@ -21,7 +21,6 @@ from clusterd.octavia_provider.cluster import (
     ObjectDocument,
     RefusedError,
     Report,
-    UnavailableError,
 )
 from clusterd.octavia_provider.records import Record, Records
 from clusterd.octavia_provider.settings import configured_client, database_url
@@ -92,15 +91,8 @@ class Agent:
         """Log an error that the next round retries, unless it is a repetition."""
         try:
             yield
-        except (
-            UnavailableError,
-            RefusedError,
-            exceptions.DriverError,
-            exceptions.DriverAgentTimeout,
-            exceptions.UpdateStatusError,
-            exceptions.UpdateStatisticsError,
-        ) as error:
-            self._warn(subject, str(error))
+        except Exception as error:  # noqa: BLE001  # It must not block other tenants.
+            self._warn(subject, f"{type(error).__name__}: {error}")
         else:
             self._warnings.pop(subject, None)
 

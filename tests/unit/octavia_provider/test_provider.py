@@ -30,6 +30,11 @@ load-balancer-api:
 MEMBER = {"address": "198.51.100.100", "protocol_port": 8080}
 
 
+class AcceptingDriver:
+    def __getattr__(self, name):
+        return lambda *_: None
+
+
 class Rig:
     def __init__(self, site, directory) -> None:
         self.site, self.now = site, 0.0
@@ -309,6 +314,18 @@ def test_listener_can_be_deleted_although_octavia_cannot_read_it(rig, tmp_path):
     assert rig.octavia.statuses(listener) is None
     assert rig.provisioning(rig.balancer) == "ACTIVE"
     assert MEMBER["address"] in rig.haproxy
+
+
+def test_object_that_cannot_be_translated_blocks_no_other_load_balancer(rig, caplog):
+    rig.octavia.driver = AcceptingDriver()
+    fields = {"protocol": "TERMINATED_HTTPS", "default_tls_container_ref": "a"}
+    rig.octavia.create(
+        "listener", rig.balancer, default_tls_container_data={"new": 1}, **fields
+    )
+
+    rig.add("loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.66")
+
+    assert caplog.text.count("KeyError") == 1
 
 
 def test_client_tries_the_next_address(rig):

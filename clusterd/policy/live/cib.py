@@ -48,7 +48,12 @@ from clusterd.policy.live.cib_rollouts import (
     with_local_parameter_errors,
     without_waiting_changes,
 )
-from clusterd.policy.live.fencing import is_surely_stopped, may_fence, may_fence_for
+from clusterd.policy.live.fencing import (
+    has_failed_over,
+    is_surely_stopped,
+    may_fence,
+    may_fence_for,
+)
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
 from clusterd.policy.live.remote_members import (
@@ -158,7 +163,9 @@ def _node_states(state: ClusterState, names: list[NodeName]) -> Iterator[NodeSta
             transient=(*_failures(state, name), *block(f"{name}-status", transient)),
             resources=tuple(
                 each if each.id in primitives else _with_definitions(state, each)
-                for each in _history_resources(member, histories, primitives, leased)
+                for each in _history_resources(
+                    state, member, histories, primitives, leased
+                )
             ),
         )
 
@@ -174,6 +181,7 @@ def _by_node(state: ClusterState) -> Histories:
 
 
 def _history_resources(
+    state: ClusterState,
     member: Member | None,
     histories: Histories,
     primitives: dict[ResourceName, Primitive],
@@ -181,9 +189,9 @@ def _history_resources(
 ) -> tuple[HistoryResource, ...]:
     """Return the operation histories of an online or lost node (HIS-2).
 
-    Two kinds are omitted: a configured resource that needs a probe, and a removed
-    resource that never started. The latter has no known agent, and stays until a
-    cleanup.
+    Three kinds are omitted. One is a configured resource that needs a probe. A removed
+    resource that never started has no known agent, and stays until a cleanup. One that
+    has failed over would count as active twice, and so lose its stickiness (PLC-22).
     """
     if member is None or member.state not in (MemberState.ONLINE, MemberState.LOST):
         return ()
@@ -194,7 +202,7 @@ def _history_resources(
         )
         for name, history in histories.get(member.name, ())
         if (
-            not history.needs_probe
+            not history.needs_probe and not has_failed_over(state, name, member)
             if name in primitives
             else recorded_operation(history) is not None
         )

@@ -10,6 +10,7 @@ from clusterd.model.exclusive import release_in_force, release_of
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import ResourceName
 from clusterd.model.remote_placement import may_run_on
+from clusterd.model.resource import Clone
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import NodeHistory
 
@@ -64,6 +65,24 @@ def may_hold(state: ClusterState, name: ResourceName, member: Member) -> bool:
     if history is None and is_excluded(state, name, member):
         return False
     return release_in_force(state.configuration, name, history) not in member.cleared
+
+
+def has_failed_over(state: ClusterState, name: ResourceName, member: Member) -> bool:
+    """Tell whether a lost member has released `name`, which now runs elsewhere.
+
+    The instances of a clone do not fail over: the scheduler tells them apart.
+    """
+    configuration = state.configuration
+    if member.state is not MemberState.LOST or not member.cleared:
+        return False
+    if release_of(configuration, name) is None or may_hold(state, name, member):
+        return False
+    online = (each for each in state.members if each.state is MemberState.ONLINE)
+    histories = (state.status.of(each.name, name) for each in online)
+    return not isinstance(configuration.top_of(name), Clone) and any(
+        each is not None and not each.needs_probe and not is_surely_stopped(each)
+        for each in histories
+    )
 
 
 def is_excluded(state: ClusterState, name: ResourceName, member: Member) -> bool:

@@ -16,7 +16,9 @@ from tests.unit.policy.cluster import (
     Cluster,
     clone,
     cluster,
+    group,
     lines,
+    location,
     primitive,
     with_meta,
 )
@@ -156,3 +158,29 @@ def test_unprobed_resource_waits_for_the_lost_node() -> None:
     live.status = replace(live.status, history=kept)
 
     assert lines(plan(live.state()))[2] == "start vip n3 after 1 2"
+
+
+@pytest.mark.parametrize("is_grouped", [False, True])
+def test_resource_that_failed_over_stays_while_its_node_is_still_lost(is_grouped):
+    """The lost node's history must not cost it its stickiness (PLC-22)."""
+    sticky = Meta(stickiness=100)
+    vip = with_meta(primitive("vip"), sticky)
+    live = cluster(
+        ["n1", "n2", "n3"], [group("g", vip) if is_grouped else vip]
+    ).settle()
+    before = live.status.history
+    live.members["n1"] = MemberState.OFFLINE
+    live.running.clear()
+    assert live.settle().places("vip") == ["n2"]
+    on_n1 = {key: each for key, each in before.items() if each.node == "n1"}
+    live.status = replace(live.status, history={**live.status.history, **on_n1})
+    live.members["n1"] = MemberState.LOST
+    live.configuration = replace(
+        live.configuration, constraints=(location("vip", "n3", 50),)
+    )
+    state = live.state()
+
+    cleared = member(state, Release.KERNEL, Release.PROCESS)
+    transition = plan(replace(state, members=(cleared, *state.members[1:])))
+
+    assert [each for each in lines(transition) if "vip" in each] == []

@@ -4,6 +4,7 @@
 """
 
 import json
+import re
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -127,8 +128,12 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
 
 @pytest.mark.long
 def test_ansible_modules_change_nothing_on_a_second_run(tmp_path):
-    pip = [BIN / "pip", "install", "-q", "--no-deps", "--no-compile", "ansible"]
-    subprocess.run([*pip, "--target", tmp_path], check=True)
+    pip = [BIN / "pip", "install", "-q", "--target"]
+    subprocess.run(
+        [*pip, tmp_path, "--no-deps", "--no-compile", "ansible==12.3.0"], check=True
+    )
+    # Its openstack.cloud 2.5.0 fails to load the newest SDK.
+    subprocess.run([*pip, tmp_path / "sdk", "openstacksdk==4.8.0"], check=True)
     with running_cloud() as cloud:
         node = cloud.cluster.lab.nodes[0]
         cloud.apply(SETTINGS)
@@ -149,14 +154,17 @@ def test_ansible_modules_change_nothing_on_a_second_run(tmp_path):
         common = {"name": "a", "auth_type": "admin_token", "auth": login}
         tasks = [{f"openstack.cloud.{k}": v | common} for k, v in modules.items()]
         play = {"hosts": "localhost", "gather_facts": False, "tasks": tasks}
+        play["environment"] = {"PYTHONPATH": str(tmp_path / "sdk")}
         file = tmp_path / "play.json"
         file.write_text(json.dumps([play]))
         command = ["env", "LC_ALL=C.UTF-8", f"ANSIBLE_COLLECTIONS_PATH={tmp_path}"]
         command += [str(BIN / "ansible-playbook"), str(file)]
         command += ["-e", f"ansible_python_interpreter={CLIENTS}/python"]
 
-        first, second = (node.run(command, timeout=3 * TIMEOUT) for _ in range(2))
+        first, second = (
+            node.run(command, timeout=3 * TIMEOUT, check=False) for _ in range(2)
+        )
 
-        assert "changed=5" in first.stdout
-        assert "changed=0" in second.stdout
+        assert re.search(r"ok=5 +changed=5", first.stdout), first.stdout
+        assert re.search(r"ok=5 +changed=0", second.stdout), second.stdout
         assert cloud.answers() == {node.name}

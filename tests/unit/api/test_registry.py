@@ -24,7 +24,7 @@ ROLES = {
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
         login login-code logout relations
-        lbaas-list lbaas-show lbaas-stats lbaas-status
+        lbaas-list lbaas-show lbaas-stats lbaas-status provider-report
     """,
     Role.OPERATE: """
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
@@ -43,6 +43,7 @@ ROLES = {
         timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke
         lbaas-create lbaas-delete lbaas-set-members lbaas-update
+        provider-check provider-delete provider-put
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""
@@ -55,7 +56,7 @@ WEB = {
     Web.LOAD_BALANCERS: """
         lb-drain lb-enable lb-list lb-show logout whoami lbaas-create lbaas-delete
         lbaas-failover lbaas-list lbaas-set-members lbaas-show lbaas-stats lbaas-status
-        lbaas-update
+        lbaas-update provider-check provider-delete provider-put provider-report
     """,
 }
 """The methods that the web process can reach."""
@@ -148,6 +149,6 @@ def test_clients_do_not_import_the_handlers():
 def test_methods_that_parse_or_plan_are_isolated() -> None:
     costly = {name for name in METHODS if name.startswith("lbaas-")}
     costly |= {"config-validate", "config-diff", "config-apply", "plan"}
-    costly |= {"lb-render", "lb-export"}
+    costly |= {"lb-render", "lb-export", "provider-check", "provider-report"}
 
     assert {name for name, each in METHODS.items() if each.is_isolated} == costly

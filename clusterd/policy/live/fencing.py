@@ -68,21 +68,23 @@ def may_hold(state: ClusterState, name: ResourceName, member: Member) -> bool:
 
 
 def has_failed_over(state: ClusterState, name: ResourceName, member: Member) -> bool:
-    """Tell whether a lost member has released `name`, which now runs elsewhere.
+    """Tell whether `name` has left a lost member and now runs elsewhere.
 
-    The instances of a clone do not fail over: the scheduler tells them apart.
+    Anonymous clone instances do not fail over: the scheduler tells them apart.
     """
-    configuration = state.configuration
-    if member.state is not MemberState.LOST or not member.cleared:
+    if member.state is not MemberState.LOST or not _may_run(state, name, member):
         return False
-    if release_of(configuration, name) is None or may_hold(state, name, member):
+    top = state.configuration.top_of(name)
+    if (isinstance(top, Clone) and not top.copies) or may_hold(state, name, member):
         return False
     online = (each for each in state.members if each.state is MemberState.ONLINE)
-    histories = (state.status.of(each.name, name) for each in online)
-    return not isinstance(configuration.top_of(name), Clone) and any(
-        each is not None and not each.needs_probe and not is_surely_stopped(each)
-        for each in histories
-    )
+    return any(_may_run(state, name, each) for each in online)
+
+
+def _may_run(state: ClusterState, name: ResourceName, member: Member) -> bool:
+    """Tell whether the member has reported on `name`, and not as stopped."""
+    history = state.status.of(member.name, name)
+    return not (history is None or history.needs_probe or is_surely_stopped(history))
 
 
 def is_excluded(state: ClusterState, name: ResourceName, member: Member) -> bool:

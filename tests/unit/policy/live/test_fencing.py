@@ -160,23 +160,41 @@ def test_unprobed_resource_waits_for_the_lost_node() -> None:
     assert lines(plan(live.state()))[2] == "start vip n3 after 1 2"
 
 
-@pytest.mark.parametrize("is_grouped", [False, True])
-def test_resource_that_failed_over_stays_while_its_node_is_still_lost(is_grouped):
+STICKY = Meta(stickiness=100)
+KEPT = replace(STICKY, on_doubt=OnDoubt.KEEP)
+
+
+def named(child):
+    copies = (replace(child, name=ResourceName("vip-0")),)
+    return replace(clone("top", child, meta=child.meta), copies=copies)
+
+
+@pytest.mark.parametrize("meta", [STICKY, KEPT], ids=["exclusive", "kept"])
+@pytest.mark.parametrize(
+    "shape",
+    [
+        pytest.param(lambda vip: vip, id="primitive"),
+        pytest.param(lambda vip: group("top", vip), id="group"),
+        pytest.param(lambda vip: clone("top", vip, maximum=1), id="one-instance"),
+        pytest.param(lambda vip: clone("top", vip, maximum=2), id="two-instances"),
+        pytest.param(named, id="named-instance"),
+    ],
+)
+def test_resource_that_failed_over_stays_while_its_node_is_still_lost(shape, meta):
     """The lost node's history must not cost it its stickiness (PLC-22)."""
-    sticky = Meta(stickiness=100)
-    vip = with_meta(primitive("vip"), sticky)
-    live = cluster(
-        ["n1", "n2", "n3"], [group("g", vip) if is_grouped else vip]
-    ).settle()
+    top = shape(with_meta(primitive("vip"), meta))
+    live = cluster(["n1", "n2", "n3", "n4"], [top]).settle()
     before = live.status.history
+    assert any(node == "n1" for node, _ in live.running)
     live.members["n1"] = MemberState.OFFLINE
-    live.running.clear()
-    assert live.settle().places("vip") == ["n2"]
+    live.running -= {each for each in live.running if each[0] == "n1"}
+    live.settle()
+    assert {node for node, _ in live.running} in ({"n2"}, {"n2", "n3"})
     on_n1 = {key: each for key, each in before.items() if each.node == "n1"}
     live.status = replace(live.status, history={**live.status.history, **on_n1})
     live.members["n1"] = MemberState.LOST
     live.configuration = replace(
-        live.configuration, constraints=(location("vip", "n3", 50),)
+        live.configuration, constraints=(location(top.name, "n4", 50),)
     )
     state = live.state()
 

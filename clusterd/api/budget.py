@@ -62,8 +62,8 @@ class TimeBudget:
         self._balance = burst
         self._updated = clock()
         self._queue = asyncio.Lock()
-        self._waiting: set[object] = set()
-        """The tasks that are in `wait`."""
+        self._metered: set[object] = set()
+        """The tasks that are in `run`."""
 
     def charge(self, seconds: float) -> None:
         """Account for work that has been done."""
@@ -77,23 +77,31 @@ class TimeBudget:
 
     async def wait(self) -> None:
         """Return when the balance is not negative; waiters are served in order."""
-        task = asyncio.current_task()
-        if task in self._waiting:  # `run` resumes work that is itself waiting here.
-            return
-        self._waiting.add(task)
-        try:
-            async with self._queue:
-                while delay := self.delay():  # noqa: ASYNC110  # The debt can grow.
-                    await asyncio.sleep(delay)
-        finally:
-            self._waiting.discard(task)
+        if asyncio.current_task() in self._metered:
+            # `run` waits between two steps. Within a step, each wake-up would be
+            # charged, and so prolong the wait.
+            await asyncio.sleep(0)
+        else:
+            await self._wait_in_queue()
+
+    async def _wait_in_queue(self) -> None:
+        async with self._queue:
+            while delay := self.delay():  # noqa: ASYNC110  # The debt can grow.
+                await asyncio.sleep(delay)
 
     async def run(self, work: Coroutine[Any, Any, T]) -> T:
         """Run `work`: charge the CPU time of each step, and `wait` before the next.
 
         Tasks that it creates are not covered. Exceptions are delivered without delay.
         """
-        return await self._steps(work)
+        task = asyncio.current_task()
+        if task in self._metered:
+            return await work
+        self._metered.add(task)
+        try:
+            return await self._steps(work)
+        finally:
+            self._metered.discard(task)
 
     @types.coroutine
     def _steps(self, work: Coroutine[Any, Any, T]) -> Generator[Any, None, T]:
@@ -109,7 +117,7 @@ class TimeBudget:
                 self.charge(self._cpu_clock() - started + STEP_OVERHEAD)
             try:
                 yield awaited
-                yield from self.wait().__await__()
+                yield from self._wait_in_queue().__await__()
                 error = None
             except BaseException as raised:  # noqa: BLE001  # Passed on to `work`.
                 error = raised

@@ -1,6 +1,7 @@
 """The daemon's socket for the web process, with a client that does not behave."""
 
 import asyncio
+import itertools
 import json
 
 import pytest
@@ -241,15 +242,18 @@ def test_scheduler_state_is_rebuilt_from_its_parts_and_has_no_credentials():
     assert (wanted.user_tokens, wanted.versions[-1].text) == ((), "")
 
 
-def test_metered_work_can_wait_for_its_own_budget():
-    budget = TimeBudget(1.0, 0.0)
+def test_metered_work_is_charged_once_and_not_for_waiting_for_its_budget():
+    """Each charge for a wake-up would prolong the wait, on an idle machine for ever."""
+    readings = itertools.count()
+    budget = TimeBudget(1.0, 0.0, cpu_clock=lambda: 0.02 * next(readings))
 
     async def work():
         budget.charge(0.2)
         await budget.wait()
-        return "done"
+        return budget.delay()
 
     async def nested():
         return await asyncio.wait_for(budget.run(budget.run(work())), 20)
 
-    assert asyncio.run(nested()) == "done"
+    assert asyncio.run(nested()) == 0
+    assert next(readings) == 2 * 2  # Before and after each of its two steps.

@@ -12,10 +12,13 @@ from clusterd.model.address_agents import address_parameter
 from clusterd.model.api_balancer import ApiBalancer, ApiObject
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation, Constraint, Order
+from clusterd.model.exclusive import release_in_force
 from clusterd.model.inheritance import possible_params
 from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import names_within
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
@@ -157,13 +160,23 @@ def existing_records(state: Replicated) -> tuple[ApiBalancer, ...]:
 def _is_stopping(state: Replicated, name: ResourceName) -> bool:
     if state.configuration.top_of(name) is not None:
         return False  # The file has taken the name since.
-    proxy = LoadBalancer(name=name, addresses=()).proxy
     return any(
         (history := state.status.of(member.name, each)) is not None
         and may_be_active(history)
         for member in state.full_members
-        for each in (name, proxy)
+        for each in _awaited_resources(state, name, member)
     )
+
+
+def _awaited_resources(
+    state: Replicated, name: ResourceName, member: Member
+) -> tuple[ResourceName, ...]:
+    """Of an absent node only the address counts; its proxy stops when it returns."""
+    if member.state is MemberState.ONLINE or state.format < FORMAT_3:
+        return name, LoadBalancer(name=name, addresses=()).proxy
+    history = state.status.of(member.name, name)
+    is_released = release_in_force(state.configuration, name, history) in member.cleared
+    return () if is_released or member.state is not MemberState.LOST else (name,)
 
 
 def taken_claims(state: Replicated, own: ResourceName) -> set[str]:

@@ -11,8 +11,11 @@ from hypothesis import strategies as st
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.lbaas.kinds import KINDS
 from clusterd.api.lbaas.statuses import PENDING_MAX
+from clusterd.model.membership import MemberState
+from clusterd.model.resource import Release
 from clusterd.model.secrets import HIDDEN
 from clusterd.model.user import Role
+from clusterd.state.command import Clear
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX
 from clusterd.state.replicated import Replicated
@@ -374,6 +377,29 @@ def test_deleted_balancer_keeps_its_address_until_it_has_stopped(api, ids):
     assert api.fault("lbaas-show", **target).code == "E-UNKNOWN"
     api.create("loadbalancer", **same)
     assert len(api.backend.replicated.api_balancers) == 1
+
+
+@pytest.mark.parametrize(("lost", "other"), [("n1", "n2"), ("n2", "n1")])
+def test_deletion_waits_for_a_lost_node_only_while_it_may_have_the_address(
+    api, ids, lost, other
+):
+    backend = api.backend
+    assert ("n1", f"lb-{ids['loadbalancer'][:8]}") in backend.running
+    backend.is_working = False
+    backend.lose(lost)
+
+    api.call("lbaas-delete", kind="loadbalancer", id=ids["loadbalancer"], cascade=True)
+    stopped = backend.replicated.status.with_histories_on(other, [])
+    backend.replicated = replace(backend.replicated, status=stopped)
+
+    assert bool(api.list("loadbalancer")) is (lost == "n1")
+    session = backend.replicated.member(lost).session
+    for release in (Release.KERNEL, Release.PROCESS):
+        backend.commit(Clear(node=lost, session=session, release=release))
+    assert api.list("loadbalancer") == []
+    backend.settle()
+    assert backend.replicated.member(lost).state is MemberState.OFFLINE
+    api.create("loadbalancer", vip_address="192.0.2.65")
 
 
 def test_provisioning_status_follows_the_proxies(api, ids):

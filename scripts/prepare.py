@@ -2,7 +2,7 @@
 
 `python scripts/prepare.py run|dev|all` creates the virtual environment `.venv`,
 installs this project into it, and installs the Debian packages that the lab needs.
-`dev` adds the test tools and services; `all` also adds a browser and the OpenStack
+`dev` adds the test tools and services; `all` also adds a browser, Octavia and its
 clients, for the lab tier. Steps that are already done are skipped.
 """
 
@@ -59,7 +59,7 @@ SERVICES = {
 Not Pacemaker or Corosync: tests install those only inside their own hosts.
 """
 BROWSER = {"/usr/bin/chromium": "chromium"}
-OPENSTACK_CLIENTS = ("python-openstackclient", "python-octaviaclient", "openstacksdk")
+OPENSTACK = "python-openstackclient python-octaviaclient openstacksdk octavia pymysql"
 SERVICE_POLICY = Path("/usr/sbin/policy-rc.d")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 SOURCES = ("clusterd", "resource_agents", "packaging/systemd", "examples", "docs/man")
@@ -84,21 +84,21 @@ def main() -> None:
         _install(extras)
         if is_complete:
             _install_playwright()
-            _install_openstack_clients()
+            _install_openstack()
     finally:
         os.close(directory)
 
 
-def _install_openstack_clients() -> None:
-    """Install the clients for the Octavia tests, apart from clusterd's dependencies."""
+def _install_openstack() -> None:
+    """Install Octavia and its clients, apart from clusterd's dependencies."""
     own = VENV / "openstack"
-    if (stamp := own / "prepared").exists():
+    if (stamp := own / "prepared").exists() and stamp.read_text() == OPENSTACK:
         return
-    _log("installing the OpenStack clients into .venv/openstack")
+    _log("installing Octavia and its clients into .venv/openstack")
     _call([sys.executable, "-m", "venv", str(own)])
     pip = [str(own / "bin/python"), "-m", "pip", "install", "-qq"]
-    _call([*pip, *OPENSTACK_CLIENTS], QUIET_PIP)
-    stamp.touch()
+    _call([*pip, *OPENSTACK.split()], QUIET_PIP)
+    stamp.write_text(OPENSTACK)
 
 
 def _install_debian_packages(files: dict[str, str]) -> None:

@@ -10,13 +10,15 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 
-def certificate(path: Path, *, days: float, host: str = "") -> Path:
-    """Write a self-signed certificate for 127.0.0.1 and `host`, valid for `days`."""
+def certificate(
+    path: Path, *, days: float, host: str = "", addresses=("127.0.0.1",)
+) -> Path:
+    """Write a self-signed certificate for `addresses` and `host`, valid for `days`."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, path.stem)])
     now = datetime.datetime.now(datetime.UTC)  # noqa: TID251  # Real ones.
-    address = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
-    names = [address, *([x509.DNSName(host)] if host else [])]
+    names = [x509.IPAddress(ipaddress.ip_address(each)) for each in addresses]
+    names += [x509.DNSName(host)] if host else []
     made = (
         x509.CertificateBuilder()
         .subject_name(name)
@@ -31,6 +33,12 @@ def certificate(path: Path, *, days: float, host: str = "") -> Path:
     )
     path.write_bytes(_pem(made, key))
     return path
+
+
+def key_and_chain(path: Path) -> tuple[str, str]:
+    """Return the two parts of a file that `certificate` has written."""
+    chain, mark, key = path.read_text().partition("-----BEGIN PRIVATE KEY")
+    return mark + key, chain
 
 
 class Authority:

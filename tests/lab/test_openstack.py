@@ -27,7 +27,7 @@ from scripts.lab.openstack.topology import (
     VIP,
 )
 from scripts.lab.power_switch import PowerSwitch
-from tests.agents.certificates import certificate
+from tests.agents.certificates import certificate, key_and_chain
 
 pytestmark = [
     pytest.mark.lab,
@@ -296,10 +296,7 @@ def test_tenant_network_is_refused_and_leaves_no_port(sites) -> None:
 def test_certificate_and_policy_work_and_are_removed(cloud, sites) -> None:
     site = sites[0]
     file = certificate(cloud.lab.directory / "red.pem", days=1, host="red.test")
-    key, chain = sorted(
-        (f"-----BEGIN{e}" for e in file.read_text().split("-----BEGIN")[1:]),
-        key=lambda each: "CERTIFICATE" in each,
-    )
+    key, chain = key_and_chain(file)
     for host in cloud.controllers:
         host.write(f"{CERTIFICATES}/red.crt", chain)
         host.write(f"{CERTIFICATES}/red.key", key)

@@ -6,10 +6,13 @@ changes no other. Only one agent may run.
 """
 
 import logging
+import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import closing, contextmanager
+from dataclasses import replace
+from functools import partial
 from multiprocessing.synchronize import Event
 from typing import Any, Protocol
 
@@ -53,8 +56,16 @@ class Octavia(Protocol):
         """Store counters."""
 
 
+def _in_thread(work: Callable[[], None]) -> None:
+    threading.Thread(target=work, daemon=True).start()
+
+
 class Agent:
-    """All that it remembers only saves requests, so it may restart at any time."""
+    """All that it remembers only saves requests, so it may restart at any time.
+
+    Each load balancer has at most one job. Jobs run one at a time, except while they
+    read from Octavia: a read that fails takes 30 s, and must not delay other tenants.
+    """
 
     def __init__(
         self,
@@ -62,11 +73,15 @@ class Agent:
         records: Records,
         octavia: Octavia,
         clock: Callable[[], float] = time.monotonic,
+        spawn: Callable[[Callable[[], None]], None] = _in_thread,
     ) -> None:
         self._cluster = cluster
         self._records = records
         self._octavia = octavia
         self._clock = clock
+        self._spawn = spawn
+        self._turn = threading.Lock()
+        self._busy: set[str] = set()
         self._next_report = 0.0
         self._sent: dict[str, tuple[int | None, float]] = {}
         """The cluster's revision after the last request, and when the next is due."""
@@ -75,16 +90,27 @@ class Agent:
 
     def run_once(self) -> None:
         """Work on the pending load balancers, and on the others when that is due."""
+        busy = self._busy.copy()  # First: a job that ends now outdates its records.
         trees = self._records.read()
-        settled = [e for e in trees if not any(each.is_pending for each in e)]
-        for tree in trees:
-            if tree not in settled:
-                with self._logged(f"load balancer {tree[0].id}"):
-                    self._complete(tree)
+        settled = []
+        for tree in (each for each in trees if each[0].id not in busy):
+            if any(each.is_pending for each in tree):
+                self._start_job(tree[0].id, partial(self._complete, tree))
+            else:
+                settled.append(tree)
         if self._clock() >= self._next_report:
             self._next_report = self._clock() + REPORT_INTERVAL
             with self._logged("cannot read the statuses"):
                 self._compare(settled, {each[0].id for each in trees})
+
+    def _start_job(self, balancer: str, work: Callable[[], None]) -> None:
+        def job() -> None:
+            with self._turn, self._logged(f"load balancer {balancer}"):
+                work()
+            self._busy.discard(balancer)
+
+        self._busy.add(balancer)
+        self._spawn(job)
 
     @contextmanager
     def _logged(self, subject: str) -> Iterator[None]:
@@ -109,6 +135,14 @@ class Agent:
                 self._set_statuses(tree, dict.fromkeys(deleted, "DELETED"), {})
                 self._sent.pop(root.id, None)
             return
+        is_own_change = not any(each.is_pending for each in tree[1:])
+        if is_own_change:  # Such as a failover, which retries the failed parts.
+            tree = [
+                replace(e, provisioning="PENDING_UPDATE")
+                if e.provisioning == "ERROR"
+                else e
+                for e in tree
+            ]
         pending = [e.id for e in tree if e.is_pending and e.id not in deleted]
         attributes = self._read(root.id)
         report, failed = self._send(tree, attributes)
@@ -119,8 +153,10 @@ class Agent:
             return
         if status == "ERROR" or not attributes:
             # A load balancer in ERROR accepts no change, so avoid that if possible.
+            if is_own_change and status != "ERROR":  # These may have the certificate.
+                pending += [e.id for e in tree if e.kind in ("listener", "pool")]
             is_own = root.provisioning == "PENDING_CREATE" or report is None
-            is_own |= not any(each.is_pending for each in tree[1:])
+            is_own |= is_own_change and (status == "ERROR" or pending == [root.id])
             failed = {each for each in pending if is_own or each != root.id}
         statuses = {each: "ERROR" if each in failed else "ACTIVE" for each in pending}
         statuses |= dict.fromkeys(deleted, "DELETED" if report else "ERROR")
@@ -132,8 +168,8 @@ class Agent:
         """Report on the settled load balancers, and repair what differs."""
         reports = {each["id"]: each for each in self._cluster.reports()}
         for tree in trees:
-            with self._logged(f"load balancer {tree[0].id}"):
-                self._refresh(tree, reports.get(tree[0].id))
+            report = reports.get(tree[0].id)
+            self._start_job(tree[0].id, partial(self._refresh, tree, report))
         for each in reports.keys() - set(known):
             status = self._records.status(each)
             if status == "DELETED":  # The cluster was restored from a backup.
@@ -157,12 +193,20 @@ class Agent:
     def _read(self, balancer: str) -> dict[str, dict[str, Any] | None]:
         """Return the attributes by id; nothing if Octavia keeps failing to."""
         try:
-            model = self._octavia.get_loadbalancer(balancer)
+            self._turn.release()
+            try:
+                model = self._octavia.get_loadbalancer(balancer)
+            finally:
+                self._turn.acquire()
         except (exceptions.DriverError, exceptions.DriverAgentTimeout):
             self._failed_reads[balancer] += 1
             if self._failed_reads[balancer] < READ_ATTEMPTS:
                 raise
-            _LOG.error("clusterd: Octavia cannot return load balancer %s", balancer)
+            _LOG.error(
+                "clusterd: Octavia cannot return load balancer %s; has one of its"
+                " certificates been deleted? Octavia's own lines give the cause",
+                balancer,
+            )
             model = None
         del self._failed_reads[balancer]
         objects = flatten("loadbalancer", vars(model)) if model else ()

@@ -28,9 +28,12 @@ class FakeOctavia:
         self.url = f"sqlite:///{file}"
         self.driver = driver
         self.is_readable = True
+        self.before_read = lambda: None
         self.statistics = {}
         self._objects: dict[str, tuple[str, dict]] = {}
-        self.database = sqlite3.connect(file, isolation_level=None)
+        self.database = sqlite3.connect(
+            file, isolation_level=None, check_same_thread=False
+        )
         self.database.execute("PRAGMA synchronous = OFF")
         for table, parent, _ in KINDS.values():
             self.database.execute(
@@ -76,6 +79,7 @@ class FakeOctavia:
         return self.database.execute(query, (identifier,)).fetchone()
 
     def get_loadbalancer(self, loadbalancer_id: str):
+        self.before_read()
         if not self.is_readable:
             raise exceptions.DriverError
         return data_models.LoadBalancer.from_dict(self._nested(loadbalancer_id))

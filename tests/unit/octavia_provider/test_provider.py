@@ -1,6 +1,7 @@
 """The provider driver and agent between a fake Octavia and the real web process."""
 
 import socket
+import threading
 import uuid
 from contextlib import closing
 from dataclasses import replace
@@ -43,7 +44,9 @@ class Rig:
         self.client = ClusterClient([site.url], self.token, None, 60.0)
         self.octavia = FakeOctavia(directory / "octavia.db", Driver(self.client))
         self.records = Records(self.octavia.url)
-        self.agent = Agent(self.client, self.records, self.octavia, lambda: self.now)
+        self.spawn = lambda job: job()
+        parts = (self.client, self.records, self.octavia)
+        self.agent = Agent(*parts, lambda: self.now, lambda job: self.spawn(job))  # noqa: PLW0108
         self.balancer = self.add(
             "loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.65"
         )
@@ -314,6 +317,64 @@ def test_listener_can_be_deleted_although_octavia_cannot_read_it(rig, tmp_path):
     assert rig.octavia.statuses(listener) is None
     assert rig.provisioning(rig.balancer) == "ACTIVE"
     assert MEMBER["address"] in rig.haproxy
+
+
+def test_load_balancer_that_octavia_cannot_read_can_still_be_repaired(rig, tmp_path):
+    listener = _https(rig, _container(tmp_path / "one.pem"))
+    rig.octavia.is_readable = False
+
+    rig.octavia.update(rig.balancer, name="shop")
+    rig.run(2 * READ_ATTEMPTS)
+
+    assert rig.provisioning(listener) == rig.provisioning(rig.pool) == "ERROR"
+    assert rig.provisioning(rig.balancer) == "ACTIVE"
+
+
+def test_change_of_the_load_balancer_retries_its_failed_parts(rig):
+    rig.lose_access()
+    bad = rig.octavia.create("member", rig.pool, address="192.0.2.1", protocol_port=22)
+    rig.restore_access()
+    rig.run()
+    rig.octavia.is_readable = False
+    rig.octavia.update(rig.member, weight=77)
+    rig.run(2 * READ_ATTEMPTS)
+    rig.octavia.is_readable = True
+    assert rig.provisioning(rig.member) == rig.provisioning(rig.pool) == "ERROR"
+
+    rig.octavia.update(rig.balancer, name="shop")
+    rig.run()
+
+    assert "weight 77" in rig.haproxy
+    assert {rig.provisioning(e) for e in (rig.balancer, rig.pool, rig.member)} == {
+        "ACTIVE"
+    }
+    assert rig.provisioning(bad) == "ERROR"
+
+
+def test_slow_read_delays_no_other_load_balancer(rig):
+    threads, is_reading, may_answer = [], threading.Event(), threading.Event()
+
+    def stall():
+        rig.octavia.before_read = lambda: None
+        is_reading.set()
+        assert may_answer.wait(60)
+
+    def first_in_thread(job):
+        rig.spawn = lambda later: later()
+        threads.append(threading.Thread(target=job))
+        threads[0].start()
+        assert is_reading.wait(60)
+
+    rig.octavia.before_read, rig.spawn = stall, first_in_thread
+    rig.octavia.update(rig.member, weight=77)
+    rig.run()
+
+    rig.add("loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.66")
+    assert rig.provisioning(rig.member) == "PENDING_UPDATE"
+    may_answer.set()
+    threads[0].join()
+    rig.run()
+    assert rig.provisioning(rig.member) == "ACTIVE"
 
 
 def test_object_that_cannot_be_translated_blocks_no_other_load_balancer(rig, caplog):

@@ -666,8 +666,9 @@ BALANCER_API = Shape(
         Field(
             "member-networks",
             Kind.TEXT_LIST,
-            "The networks in which members may lie. Leave out the nodes' addresses.",
-            unset="any, but Octavia's tenants cannot add members",
+            "The networks in which members, and the virtual IPs of Octavia's tenants,"
+            " may lie. Leave out the addresses of nodes and gateways.",
+            unset="any, but the provider driver cannot create load balancers",
         ),
         Field(
             "ports",

@@ -21,7 +21,7 @@ pytestmark = [
 SETTINGS = f"""\
 load-balancer-api:
   neutron-subnets: {{{SUBNET}: {NETWORK}.0/24}}
-  member-networks: [{NETWORK}.32/28]
+  member-networks: [{NETWORK}.32/28, {NETWORK}.64/28]
 """
 
 

@@ -267,6 +267,10 @@ def test_project_cannot_publish_a_management_address(cloud, sites) -> None:
                     **{"address": address, "protocol_port": 3306, **fields},
                 )
 
+    of_a_node = {"vip_subnet_id": cloud.subnet, "vip_address": f"{PROVIDER_NETWORK}.1"}
+    with pytest.raises(RequestError, match="not in an allowed network"):
+        site.tenant.create("loadbalancers", "loadbalancer", **of_a_node)
+
     assert len(site.tenant.request("GET", site.members)["members"]) == 1
     for address in (site.address, f"{PROVIDER_NETWORK}.1"):
         for host in (cloud.lab.client, cloud.controllers[0]):

@@ -242,7 +242,9 @@ class Editor:
         """Check only what the request sets: a stored value may predate the rule."""
         settings = self.state.configuration.api_settings
         networks = settings.member_networks
-        for key in kinds.MEMBER_ADDRESS_KEYS if networks else ():
+        # A tenant may ask Neutron for any address, such as a node's or the gateway's.
+        chosen = ("vip_address",) if tree.is_provided else ()
+        for key in (*kinds.MEMBER_ADDRESS_KEYS, *chosen) if networks else ():
             if (ip := given.get(key)) and not any(
                 ip_address(canonical_ip(ip)) in ip_network(each) for each in networks
             ):

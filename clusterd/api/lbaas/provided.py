@@ -127,8 +127,8 @@ def build(
     _check_structure(editor.state, tree)
     for item in tree.items:
         changed = changed_attributes(known.get(item.id), item)
-        editor.check_item(tree, item, changed)
         _check_addresses(editor, tree, item, changed)
+        editor.check_item(tree, item, changed)
     check_tree(tree)
     if old is None or tree.stored() != old.stored():
         tree = tree.put(replace(tree.root, updated_wall=editor.wall))
@@ -223,11 +223,11 @@ def _check_addresses(
     """Check only what has changed: a stored value may predate the settings."""
     if item is tree.root and "vip_subnet_id" in changed:
         _check_virtual_ip(editor, tree)
-    if item.kind is not kinds.MEMBER:
+    elif item.kind is not kinds.MEMBER:
         return
     if not editor.state.configuration.api_settings.member_networks:
         raise usage_error(
-            "the operator has allowed no network for members",
+            "the operator has allowed no network for tenants",
             "`load-balancer-api.member-networks` in the cluster configuration",
         )
     if changed.get("subnet_id"):

@@ -45,6 +45,7 @@ def api():
         ([_root(), _root()], "listed twice"),
         ([_root(project_id=None)], "`project_id` is required"),
         ([_root(vip_address=None)], "`vip_address` is required"),
+        ([_root(vip_address="198.51.100.1")], "not in an allowed network"),
         ([_root(vip_address="198.51.100.255")], "not a host address"),
         ([_root(vip_subnet_id="default")], "not a provider subnet"),
         ([TREE[1]], "not found"),

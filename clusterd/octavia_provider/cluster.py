@@ -11,7 +11,9 @@ from typing import Any, TypedDict, cast
 from urllib.parse import urlsplit
 
 _BALANCERS = "/v2/provider/loadbalancers"
-_REFUSALS = (400, 403, 404, 409, 413, 501)
+_REFUSALS = (400, 404, 409, 413, 501)
+_OVER_LIMIT = "quota exceeded"
+"""The only refusal with status 403; the others are about the operator's token."""
 
 
 class ObjectDocument(TypedDict):
@@ -86,7 +88,7 @@ class ClusterClient:
             if status < 300:
                 return found
             text = found.get("faultstring")
-            if text and status in _REFUSALS:
+            if text and (status in _REFUSALS or text.startswith(_OVER_LIMIT)):
                 raise RefusedError(status, text)
             errors.append(f"{url}: {text or f'HTTP status {status}'}")
         raise UnavailableError("; ".join(errors))

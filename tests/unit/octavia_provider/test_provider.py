@@ -10,12 +10,13 @@ from importlib.metadata import entry_points
 import pytest
 from octavia_lib.api.drivers import exceptions
 
-from clusterd.model.user import TokenScope
+from clusterd.model.user import Role, TokenScope
 from clusterd.octavia_provider import agent as agent_module
 from clusterd.octavia_provider.agent import READ_ATTEMPTS, REPORT_INTERVAL, Agent
 from clusterd.octavia_provider.cluster import ClusterClient
 from clusterd.octavia_provider.driver import Driver
 from clusterd.octavia_provider.records import Records
+from clusterd.state.load_balancers import api_records
 from tests.agents.certificates import certificate
 from tests.fakes.lbaas import Lbaas, backend_with
 from tests.fakes.octavia import FakeOctavia
@@ -209,6 +210,27 @@ def test_changes_during_an_outage_converge_and_only_the_bad_one_fails(rig):
     rig.octavia.delete(bad)
     rig.run()
     assert rig.octavia.statuses(bad) is None
+
+
+def test_change_waits_for_a_token_with_the_right_role(rig, caplog):
+    rig.token.write_text(rig.site.token(Role.OPERATE, user="weak"))
+    rig.octavia.update(rig.member, weight=77)
+    rig.run()
+    assert rig.provisioning(rig.member) == "PENDING_UPDATE"
+    assert "requires role `admin`" in caplog.text
+
+    rig.restore_access()
+    rig.run()
+    assert "weight 77" in rig.haproxy
+
+
+def test_driver_refuses_a_load_balancer_beyond_the_limit(rig, monkeypatch):
+    monkeypatch.setattr(api_records, "BALANCERS_MAX", 1)
+
+    with pytest.raises(exceptions.UnsupportedOptionError, match="quota exceeded"):
+        rig.octavia.driver.create_vip_port(
+            str(uuid.uuid4()), "red", {"vip_subnet_id": SUBNET}
+        )
 
 
 def test_refused_update_leaves_the_object_as_it_was(rig):

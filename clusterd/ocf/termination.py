@@ -4,6 +4,7 @@ A stop that times out gets the node fenced, so the timeout is divided in advance
 last part is reserved for SIGKILL and for verifying the result.
 """
 
+import errno
 import os
 import signal
 import time
@@ -42,11 +43,20 @@ def signal_number(name: str) -> signal.Signals:
         raise NotConfigured(f"unknown signal `{name}`") from None
 
 
+def _open_pidfd(process: Process) -> int | None:
+    """Return a descriptor for the pid; None if no process has that pid any more."""
+    try:
+        return os.pidfd_open(process.pid)
+    except OSError as error:
+        # A thread has reused the pid: ENOENT, or EINVAL on older kernels.
+        if error.errno in (errno.ESRCH, errno.ENOENT, errno.EINVAL):
+            return None
+        raise
+
+
 def send_signal(process: Process, name: str) -> None:
     """Signal a process, unless it has exited or its pid has been reused."""
-    try:
-        pidfd = os.pidfd_open(process.pid)
-    except ProcessLookupError:
+    if (pidfd := _open_pidfd(process)) is None:
         return
     try:
         # Open the pidfd first, then verify the identity: this rules out pid reuse.
@@ -60,9 +70,7 @@ def wait_for_exit(processes: list[Process], seconds: float) -> None:
     """Wait up to `seconds` for all the processes to exit."""
     until = time.monotonic() + seconds
     for process in processes:
-        try:
-            pidfd = os.pidfd_open(process.pid)
-        except ProcessLookupError:
+        if (pidfd := _open_pidfd(process)) is None:
             continue
         has_exited(pidfd, until - time.monotonic())
         os.close(pidfd)
@@ -71,9 +79,7 @@ def wait_for_exit(processes: list[Process], seconds: float) -> None:
 def stop_main_process(process: Process, name: str, limit: float, call: Call) -> bool:
     """Signal the main process and wait for it; return whether it still runs."""
     number = signal_number(name)
-    try:
-        pidfd = os.pidfd_open(process.pid)
-    except ProcessLookupError:
+    if (pidfd := _open_pidfd(process)) is None:
         return False
     try:
         # Open the pidfd first, then verify the identity: this rules out pid reuse.
@@ -149,9 +155,10 @@ def _send_and_wait(
 ) -> None:
     pidfds = []
     for process in remaining:
+        if (pidfd := _open_pidfd(process)) is None:
+            continue
+        pidfds.append(pidfd)
         try:
-            pidfd = os.pidfd_open(process.pid)
-            pidfds.append(pidfd)
             if process.is_alive:
                 signal.pidfd_send_signal(pidfd, number)
         except ProcessLookupError:

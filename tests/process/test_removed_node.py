@@ -1,7 +1,9 @@
 """Real daemons: a removed node cannot change the cluster, but a member can."""
 
 import json
+import os
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -40,7 +42,12 @@ def _wait_online(machine, count):
 
 def _files(machine):
     """Return the files that hold data of the cluster."""
-    found = [*machine.data.rglob("*"), *machine.directory.glob("secrets/**/*")]
+    found = [  # Unlike `rglob`, `os.walk` skips a directory that is deleted meanwhile.
+        Path(directory, name)
+        for root in (machine.data, machine.directory / "secrets")
+        for directory, _, names in os.walk(root)
+        for name in names
+    ]
     return [e for e in found if e.is_file() and "tools" not in e.parts]
 
 

@@ -360,6 +360,8 @@ class Cib:
     tags: tuple[Tag, ...] = ()
     node_states: tuple[NodeState, ...] = ()
     tickets: tuple[TicketState, ...] = ()
+    is_live: bool = False
+    """It stands for a clusterd cluster, so the plan need not equal Pacemaker's."""
 
     def get(self, name: str) -> str | None:
         """Return an XML attribute of `<cib>`, or None."""

@@ -54,10 +54,16 @@ def decide(
     passwords may be masked in the CIB, so changes to private parameters are ignored
     (OVR-31).
     """
-    w = World(cib=cib, now=decision_time(cib, now), trail=trail, sanitized=sanitized)
-    w.score_lines = [] if scores else None
-    with deep_recursion(), gc_paused(collect_first=_is_large(cib)):
-        return run_phases(w, assign_all)
+    when = decision_time(cib, now)
+    bans: dict[tuple[str, str], str] = {}
+    while True:
+        w = World(cib=cib, now=when, trail=trail, sanitized=sanitized)
+        w.without_partner, w.score_lines = dict(bans), [] if scores else None
+        with deep_recursion(), gc_paused(collect_first=_is_large(cib)):
+            decision = run_phases(w, assign_all)
+        if len(w.without_partner) == len(bans):
+            return decision
+        bans = w.without_partner
 
 
 def run_phases(w: World, place: Callable[[World], None]) -> Decision:

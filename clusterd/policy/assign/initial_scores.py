@@ -24,6 +24,9 @@ def apply_initial_scores(w: World) -> None:
     apply_locks(w)
     for location in reversed(w.locations):
         apply_location(w, location.resource, location)
+    for (clone, name), why in w.without_partner.items():
+        node = w.nodes_by_name[name.lower()]
+        add_node_score(w, w.by_id[clone], node, -INFINITY, Label(why, "TRP-20"))
     for resource in w.resources:
         _apply_stickiness(w, resource)
     for node in w.nodes:

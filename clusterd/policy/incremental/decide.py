@@ -62,7 +62,7 @@ def decide_incrementally(
 def _build_cache(decision: Decision) -> DecisionCache | None:
     """Return the cache for a full decision, or None if nothing can be skipped."""
     w = decision.world
-    if not is_local(w) or not ignores_failures(w.cib):
+    if w.without_partner or not is_local(w) or not ignores_failures(w.cib):
         return None
     try:
         dependencies = find_dependencies(w.cib)
@@ -122,7 +122,8 @@ def _decide_partially(
 def _check(w: World, cache: DecisionCache, *, order_ambiguous: bool) -> None:
     """Require a full decision if the recomputed and skipped resources interact."""
     if (
-        not is_local(w)
+        w.without_partner
+        or not is_local(w)
         or node_facts(w) != cache.nodes
         or (w.fence_devices, w.unfencing) != cache.fencing
         or (order_ambiguous and w.balanced)

@@ -97,6 +97,7 @@ def to_cib(state: ClusterState) -> Cib:
         tags=tags(state.configuration),
         node_states=tuple(_node_states(state, names)),
         tickets=tuple(_tickets(state)),
+        is_live=True,
     )
 
 

@@ -6,6 +6,7 @@ Scheduler rules: ORD-44.
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.instance_matching import compatible_instance, instances_of
 from clusterd.policy.assign.node_assignment import set_assigned_node
+from clusterd.policy.assign.nodes import assigned_nodes
 from clusterd.policy.order.action_state import notified_task, part_flags
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.keys import uncompleted
@@ -40,6 +41,9 @@ def interleave(p: Propagation, first: Action, then: Action, effect: EdgeEffect) 
                 changed |= _without_partner(p, instance, leading, effect)
         else:
             changed |= _pair(p, (partner, first), (instance, then), effect)
+            if first.task == "promoted" and _waits_in_vain(instance, partner):
+                text = f"no promoted instance of {leading.id} on the same node"
+                _note_unusable_node(p, instance, text)
     return changed
 
 
@@ -49,13 +53,32 @@ def _without_partner(
     """Unassign an instance that has no partner on its node (TRP-20)."""
     if not effect.type & (FIRST_BLOCKS_THEN | FIRST_FORCES_THEN):
         return 0
+    text = f"no instance of {leading.id} on the same node"
+    _note_unusable_node(p, instance, text)
     if not set_assigned_node(p.w, instance, None, forced=True):
         return 0
     if p.w.trail:
         for leaf in instance.leaves():
-            text = f"no instance of {leading.id} on the same node"
             leaf.notes.append((text, "TRP-20", leading.id))
     return THEN_CHANGED
+
+
+def _waits_in_vain(instance: Resource, partner: Resource) -> bool:
+    """Tell whether an instance cannot start because its partner is not promoted."""
+    start = find_first(next(iter(instance.leaves())), "start", None)
+    return (
+        start is not None
+        and not (start.optional or start.runnable)
+        and partner.replica is None
+        and all(each.next_role is not Role.PROMOTED for each in partner.leaves())
+    )
+
+
+def _note_unusable_node(p: Propagation, instance: Resource, why: str) -> None:
+    """Record where a live cluster's clone cannot run; see `World.without_partner`."""
+    if p.w.cib.is_live and instance.managed and instance.top.is_clone:
+        for node in assigned_nodes(instance):
+            p.w.without_partner.setdefault((instance.top.id, node.name), why)
 
 
 def _pair(

@@ -121,6 +121,12 @@ class World:
 
     Their result depends on unrelated resources (PLC-33), so it cannot be cached.
     """
+    without_partner: dict[tuple[str, str], str] = field(default_factory=dict)
+    """By clone and node of a live cluster, why an interleaved instance cannot run.
+
+    Orderings find this after the assignment (TRP-20), when dependents have already been
+    colocated with the instance. `decide` then starts over, with these as bans.
+    """
     score_lines: list[str] | None = None
     """Allocation score lines (OUT-50), or None if they are not collected."""
     trail: bool = True

@@ -9,6 +9,8 @@ RATE = 100.0
 """Units per second for one remote member. A frame costs 1, plus 1 per KiB."""
 BURST = 1000.0
 CONNECT_COST = 50.0
+CALL_COST = 20.0
+"""For the blocklist, which has buckets of its own: 5 calls a second, or 50 at once."""
 DEBT_MAX = 60.0
 """Seconds for which a remote member can be locked out."""
 

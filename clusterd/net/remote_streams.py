@@ -60,6 +60,7 @@ RENEWAL_BATCH = 0.05
 """Seconds for which heartbeats are collected, so that they share the loop's wakeups."""
 
 _SERVING_MAX = 2
+_OPENING_MAX = 2
 _TEXT_MAX = 200
 """Characters of a text that a remote member chose, in a heartbeat or a log line."""
 
@@ -144,6 +145,7 @@ class RemoteStreams:
         self._handlers = handlers
         self._streams: dict[NodeName, _Stream] = {}
         self._buckets: dict[NodeName, TokenBucket] = {}
+        self._opening: list[NodeName] = []
         self._deleted_secrets: set[str] = set()
         self._counts = RemoteStatistics()
         self._log = LimitedLog(local.log, _now)
@@ -218,8 +220,7 @@ class RemoteStreams:
         if bucket.charge(0, _now()) or bucket.charge(CONNECT_COST, _now()):
             reason = "too many connections or frames; try again later"
             raise _CloseStreamError(reason, grpc.StatusCode.RESOURCE_EXHAUSTED)
-        async with asyncio.timeout(HANDSHAKE_TIMEOUT):
-            data = await context.read()
+        data = await self._read_first(context, node)
         if not isinstance(data, bytes):
             return
         welcome = self._welcome(stream, await self._decode(data, bucket))
@@ -239,6 +240,18 @@ class RemoteStreams:
             stream.calls.close()
             if self._streams.get(node) is stream:
                 del self._streams[node]
+
+    async def _read_first(self, context: ServerContext, node: NodeName) -> object:
+        """Bound the concurrent reads: gRPC buffers a message before we see its size."""
+        if self._opening.count(node) >= _OPENING_MAX:
+            reason = "too many unfinished handshakes; try again later"
+            raise _CloseStreamError(reason, grpc.StatusCode.RESOURCE_EXHAUSTED)
+        self._opening.append(node)
+        try:
+            async with asyncio.timeout(HANDSHAKE_TIMEOUT):
+                return await context.read()
+        finally:
+            self._opening.remove(node)
 
     def _require_member(self, stream: _Stream) -> None:
         standing = self._handlers.standing(stream.node, stream.member_id)

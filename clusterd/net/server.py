@@ -17,6 +17,7 @@ from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.authorization import Authorizer, Caller
+from clusterd.net.blocklist import Blocklist
 from clusterd.net.bulk import receive_bulk_message
 from clusterd.net.certificate_checks import is_trusted
 from clusterd.net.channels import (
@@ -80,6 +81,21 @@ class PeerHandlers:
     remotes: RemoteStreams | None = None
 
 
+class _AnyMethod(grpc.GenericRpcHandler):
+    """Serves the calls that no other handler has taken."""
+
+    def __init__(
+        self, serve: Callable[[object, ServerContext], Awaitable[None]]
+    ) -> None:
+        self._handler = grpc.stream_stream_rpc_method_handler(serve)
+
+    def service(
+        self, handler_call_details: object
+    ) -> "grpc.RpcMethodHandler[bytes, bytes]":
+        """Return the one handler."""
+        return self._handler
+
+
 class PeerServer:
     """Accepts streams and requests, and identifies members by certificate."""
 
@@ -95,17 +111,23 @@ class PeerServer:
         self._authorizer = authorizer
         self._handlers = handlers
         self._logged_at: dict[str, float] = {}
+        self._blocklist = Blocklist(
+            local.log, lambda: (each.address for each in inbound.streams())
+        )
         self._server = grpc.aio.server(options=server_options())
         attach = {ATTACH_METHOD: grpc.stream_stream_rpc_method_handler(self._attach)}
         remotes = grpc.method_handlers_generic_handler(ATTACH_SERVICE, attach)
-        self._server.add_generic_rpc_handlers((self._rpc_handlers(), remotes))
+        self._server.add_generic_rpc_handlers(
+            (self._rpc_handlers(), remotes, _AnyMethod(self._unknown))
+        )
 
     def listen(self, bind: str) -> int:
         """Bind the address and return the port. Raises NetworkError."""
         tls = server_credentials(
             lambda: self._local.credentials, wants_certificate=True
         )
-        return bind_port(self._server, bind, tls)
+        self._blocklist.port = bind_port(self._server, bind, tls)
+        return self._blocklist.port
 
     async def start(self) -> None:
         """Start serving."""
@@ -114,6 +136,7 @@ class PeerServer:
     async def stop(self, grace: float) -> None:
         """Let requests finish for up to `grace` seconds, then close."""
         await self._server.stop(grace)
+        self._blocklist.close()
 
     def _rpc_handlers(self) -> "grpc.GenericRpcHandler[bytes, bytes]":
         methods = {
@@ -131,6 +154,16 @@ class PeerServer:
         if member.kind is not MemberKind.REMOTE or remotes is None:
             await self._refuse(context, "only remote members may call this method")
         await remotes.serve(context, member.name, member.raft_id, certificate)
+
+    async def _unknown(self, _: object, context: ServerContext) -> None:
+        self._count_call(context)
+        await context.abort(grpc.StatusCode.UNIMPLEMENTED, "Method not found!")
+
+    def _count_call(self, context: ServerContext) -> None:
+        """Limit the calls of all but the members that hold the log."""
+        member = certified_member(_client_certificate(context))
+        if member.kind is MemberKind.REMOTE or member.name.startswith(USER_PREFIX):
+            self._blocklist.count_call(member.name, context.peer())
 
     async def _link(self, _: object, context: ServerContext) -> None:
         await self._serve(context, StreamKind.LINK)
@@ -277,6 +310,7 @@ class PeerServer:
 
     async def _authenticate(self, context: ServerContext) -> bytes:
         """Return the certificate of the calling node, or abort the call."""
+        self._count_call(context)
         # TLS verified the certificate at connect time, but the CA may have been rotated
         # since.
         certificate = _client_certificate(context)

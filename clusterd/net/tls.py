@@ -7,6 +7,7 @@ seconds since the Unix epoch.
 """
 
 import datetime
+import functools
 import hashlib
 import ipaddress
 from collections.abc import Sequence
@@ -161,6 +162,7 @@ def issue_restricted_certificate(
     return _sign(ca, builder, usages)
 
 
+@functools.lru_cache(maxsize=64)
 def certified_member(certificate: bytes) -> CertifiedMember:
     """Return the member that a PEM certificate names. Raises CertificateError."""
     subject = load_certificate(certificate).subject

@@ -1,5 +1,6 @@
 """The stream between a remote member and a voter: delivery, limits and refusals."""
 
+import asyncio
 import contextlib
 from dataclasses import replace
 
@@ -10,7 +11,7 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.membership.standing import Standing
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
-from clusterd.net import remote_client, remote_limits, remote_streams, tls
+from clusterd.net import blocklist, remote_client, remote_limits, remote_streams, tls
 from clusterd.net.channels import open_channel
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.local_node import LocalNode
@@ -240,6 +241,68 @@ def test_bad_frame_closes_the_stream_and_delays_the_next(frame, reason, monkeypa
             again = await refusal(voter, [HELLO], is_refused_at_once=True)
             assert "try again later" in again
             assert voter.messages == []
+
+    run(scenario)
+
+
+async def can_connect(address, source):
+    host, _, port = address.rpartition(":")
+    try:
+        async with asyncio.timeout(0.3):
+            _, writer = await asyncio.open_connection(
+                host, int(port), local_addr=(source, 0)
+            )
+    except TimeoutError:
+        return False
+    writer.close()
+    return True
+
+
+@pytest.mark.parametrize(
+    "method",
+    [f"/{ATTACH_SERVICE}/{ATTACH_METHOD}", "/clusterd.wire.v1.Peers/Ask", "/no/Method"],
+)
+def test_member_that_calls_too_often_is_disconnected_and_blocked(method, monkeypatch):
+    monkeypatch.setattr(remote_limits, "RATE", 1.0)
+
+    async def scenario():
+        async with attached() as (voter, remote):
+            async with open_channel(voter.address, N1, remote_credentials(R2)) as calls:
+                for _ in range(2000):
+                    try:
+                        await calls.unary_stream(method)(HELLO, timeout=30).read()
+                    except grpc.aio.AioRpcError as error:
+                        if error.code() is grpc.StatusCode.UNAVAILABLE:
+                            break
+                else:
+                    pytest.fail("the connection is still open")
+
+            assert not await can_connect(voter.address, "127.0.0.1")
+            assert await remote.client.request(N1, b"sign", 30) == b"sign for r1"
+            assert remote.connections == [True]
+            assert any(
+                [await can_connect(voter.address, "127.0.0.2") for _ in range(3)]
+            )
+
+    run(scenario)
+
+
+def test_block_ends_by_itself(monkeypatch):
+    monkeypatch.setattr(remote_limits, "RATE", 1.0)
+    monkeypatch.setattr(blocklist, "BLOCK_SECONDS", 0.5)
+
+    async def scenario():
+        voter, remote = Voter(), Remote()
+        async with running(voter):
+            async with open_channel(voter.address, N1, remote_credentials(R2)) as calls:
+                flood = [calls.unary_unary("/no/Method")(b"") for _ in range(100)]
+                await asyncio.gather(*flood, return_exceptions=True)
+            await voter.until(
+                lambda: any(e.name == "peer-blocked" for e in voter.notes)
+            )
+
+            async with remote.dialling(voter.address):
+                await voter.until(lambda: bool(remote.client.connected))
 
     run(scenario)
 

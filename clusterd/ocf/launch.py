@@ -214,6 +214,8 @@ def _exec_child(
             os.initgroups(account[0], account[2])
             os.setgid(account[2])
             os.setuid(account[1])
+            search = filter(_may_search, environment["PATH"].split(":"))
+            environment = {**environment, "PATH": ":".join(search) or SEARCH}
         step = f"cannot enter directory `{what.directory}`"
         os.chdir(what.directory)
         os.umask(what.umask)
@@ -225,6 +227,15 @@ def _exec_child(
         os.write(status_pipe, f"{errno.EPERM} {step}: {error}".encode())
     finally:
         os._exit(127)
+
+
+def _may_search(directory: str) -> bool:
+    """Tell whether this user may search it; if not, it would hide `not found`."""
+    try:
+        os.stat(f"{directory}/.")  # noqa: PTH116
+    except OSError as error:
+        return error.errno != errno.EACCES
+    return True
 
 
 def _open_log(log: str, name: str) -> int:

@@ -153,6 +153,24 @@ def test_user_umask_and_limits_are_applied(daemon: Resource, tmp_path: Path) -> 
     assert log.read_text() == "nobody daemon 0027 300 500\n"
 
 
+@pytest.mark.skipif(os.getuid() != 0, reason="only root becomes somebody else")
+def test_missing_program_is_not_found_despite_a_private_directory_in_path(
+    daemon: Resource, tmp_path: Path
+) -> None:
+    log, private = tmp_path / "log", tmp_path / "private"
+    private.mkdir(mode=0o700)
+
+    daemon.having(
+        command="sh -c 'exec missing-program'",
+        environment=f"PATH={private}/tools:/usr/bin:/bin",
+        log_file=str(log),
+        user="nobody",
+    ).run("start")
+
+    wait_until("the error", log.read_text)
+    assert "not found" in log.read_text()
+
+
 def test_process_is_recorded_before_it_is_executed(
     daemon: Resource, tmp_path: Path
 ) -> None:

@@ -150,9 +150,10 @@ def _services_held() -> Iterator[None]:
 
 def _install_playwright() -> None:
     python = str(VENV / "bin/python")
-    if not _succeeds(python, "-c", "import playwright"):
+    if not _succeeds(python, "-c", "import axe_playwright_python"):
         _log("installing Playwright into .venv")
-        _call([python, "-m", "pip", "install", "-qq", "playwright"], QUIET_PIP)
+        packages = ("playwright", "axe-playwright-python")
+        _call([python, "-m", "pip", "install", "-qq", *packages], QUIET_PIP)
 
 
 def _create_venv() -> None:

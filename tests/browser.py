@@ -43,3 +43,14 @@ def log_in(page: Any, url: str, token: str) -> None:
     page.get_by_label("User token").fill(token)
     page.keyboard.press("Enter")
     page.locator("#health").wait_for()
+
+
+def serious_findings(page: Any) -> list[tuple[str, str]]:
+    """Return the rule and the element of each serious or critical axe violation."""
+    axe = pytest.importorskip("axe_playwright_python.sync_playwright", reason=_HINT)
+    return [
+        (violation["id"], element["html"])
+        for violation in axe.Axe().run(page).response["violations"]
+        if violation["impact"] in ("serious", "critical")
+        for element in violation["nodes"]
+    ]

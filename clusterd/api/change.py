@@ -33,6 +33,8 @@ class Change:
 
     commands: tuple[Command, ...] = ()
     summary: tuple[str, ...] = ()
+    expected: tuple[Command, ...] = ()
+    """What the cluster will commit as a result; the plan includes its effect."""
 
 
 class Author(NamedTuple):
@@ -78,7 +80,7 @@ async def commit_change(
 
 async def _preview_and_commit(context: RequestContext, change: Change) -> ChangeAnswer:
     state, first = context.state(), change.commands[0]
-    simulated = simulate_commands(state, change.commands)
+    simulated = simulate_commands(state, (*change.commands, *change.expected))
     if isinstance(first, StartMove):
         plan = await _preview_move(context, first, simulated)
     else:

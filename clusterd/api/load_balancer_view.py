@@ -7,8 +7,10 @@ from clusterd.api.lbaas.objects import stored_tree
 from clusterd.balancing.syntax import frontend_name, identifier
 from clusterd.model.balancer_state import BalancerState, ProxyReport
 from clusterd.model.load_balancer import Listener, LoadBalancer, Pool
-from clusterd.model.names import NodeName
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ServerMode
+from clusterd.model.resource import Clone
 from clusterd.state.haproxy_reports import ProxyRow, ProxyStatistics
 from clusterd.state.load_balancers.documents import (
     BalancerAddressDocument,
@@ -103,7 +105,7 @@ def balancer_document(
     ):
         tree = stored_tree(record)
         document["api_name"], document["api_names"] = tree.root["name"], tree.names()
-    return {**document, "state": _state_name(document)}
+    return {**document, "state": _state_name(state, document)}
 
 
 def summary_of(document: LoadBalancerDocument) -> LoadBalancerSummary:
@@ -112,7 +114,20 @@ def summary_of(document: LoadBalancerDocument) -> LoadBalancerSummary:
     return cast("LoadBalancerSummary", {k: v for k, v in document.items() if k in keys})
 
 
-def _state_name(document: LoadBalancerDocument) -> BalancerStateName:
+def _lacks_instance(state: Replicated, pools: list[PoolDocument]) -> bool:
+    """Tell whether a used pool lacks a clone instance because its node is down."""
+    gone = (MemberState.LOST, MemberState.OFFLINE)
+    down = {each.name for each in state.members if each.state in gone}
+    resources = {
+        ResourceName(each["resource"])
+        for pool in pools
+        for each in pool["members"]
+        if pool["used"] and each["resource"] and each["node"] in down
+    }
+    return any(isinstance(state.configuration.top_of(e), Clone) for e in resources)
+
+
+def _state_name(state: Replicated, document: LoadBalancerDocument) -> BalancerStateName:
     if not document["proxies"]:
         return "stopped"
     if document["holder"] not in [each["node"] for each in document["proxies"]]:
@@ -125,6 +140,7 @@ def _state_name(document: LoadBalancerDocument) -> BalancerStateName:
         return "down"
     is_impaired = (
         not all(served)
+        or _lacks_instance(state, document["pools"])
         or any(
             is_failing(pool, each)
             for pool in document["pools"]

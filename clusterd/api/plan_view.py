@@ -63,6 +63,8 @@ def summary_line(summary: Summary) -> str:
     else:
         where = f" on {ends[-1]}" if ends else ""
     why = f": {summary.reasons[0].text}" if summary.reasons else ""
+    if len(set(ends)) == 1 and why.startswith(f": {ends[0]}: "):
+        why = why.removeprefix(f": {ends[0]}")  # The line has just named the node.
     return f"{summary.verb.value} {summary.subject}{where}{why}"
 
 

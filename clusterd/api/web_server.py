@@ -25,6 +25,7 @@ from clusterd.api.protocol import (
     Request,
 )
 from clusterd.api.registry import Web
+from clusterd.api.responses import ChangeAnswer
 from clusterd.api.server import listen_unix
 from clusterd.model.note import Level, Note
 from clusterd.model.user import Role, TokenKind
@@ -127,7 +128,7 @@ class WebServer(BudgetedServer):
                 f" `{method.name}`"
             )
         declared = {*method.arguments} - _WITHHELD_ARGUMENTS.get(method.name, set())
-        if method.is_change and not caller.is_limited:
+        if method.result is ChangeAnswer and not caller.is_limited:
             declared.add(WITH_STATE.name)
         if unknown := sorted(request.args.keys() - declared):
             raise usage_error(

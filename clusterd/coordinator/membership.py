@@ -97,9 +97,9 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
         return _check_stall(context, member)
     age = context.membership.silence(member.name, context.now)[context.node]
     loss = context.timing_of(member).loss
-    reason = f"no heartbeat for {age:.1f} s"
+    reason = f"heartbeat timeout after {age:.1f} s of silence"
     if age <= loss:
-        reason = f"a majority of the voters has had no heartbeat for {loss:.1f} s"
+        reason = f"heartbeat timeout of {loss:.1f} s on a majority of the voters"
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
     )

@@ -136,7 +136,7 @@ class TwoNodeTakeover:
                 Evict(
                     node=partner.name,
                     session=partner.session,
-                    reason=f"no heartbeat for {silence:.1f} s",
+                    reason=f"heartbeat timeout after {silence:.1f} s of silence",
                     wall=context.wall,
                 )
             )

@@ -179,13 +179,17 @@ class ResourceDocument(TypedDict):
 
 
 class RelationDocument(TypedDict):
-    """`dependent` starts after, runs with or avoids `primary`."""
+    """`dependent` starts after, runs with or avoids `primary`.
+
+    `actions` are those of `primary` and `dependent` in an order, unless both start.
+    """
 
     primary: str
     dependent: str
     kind: RelationKind
     mandatory: bool
     constraint: str
+    actions: NotRequired[list[str]]
 
 
 class ProtectionDocument(TypedDict):
@@ -195,7 +199,8 @@ class ProtectionDocument(TypedDict):
     `release`. `wait` is the time in seconds from the node's last acknowledged heartbeat
     until the resource may start elsewhere without fencing; null if fencing is required.
     `waits_for` is the resource whose ordering or longer stop timeout causes this wait;
-    empty if it is the resource itself.
+    empty if it is the resource itself. `needs` is the more cautious class that its node
+    found, if `release:` overrides that; the resource may then run twice.
     """
 
     resource: str
@@ -208,6 +213,7 @@ class ProtectionDocument(TypedDict):
     waits_for: str
     has_fencing: bool
     advice: str
+    needs: NotRequired[str]
 
 
 class UsageDocument(TypedDict):

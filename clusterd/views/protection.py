@@ -45,6 +45,10 @@ _MECHANISMS = {
     Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
 _WATCHDOG = "`clusterd --watchdog`"
+_SHORTEN = (
+    "the wait includes the stop timeouts; where an agent needs less, shorten it with"
+    " `clusterctl resource update NAME --op stop timeout=5s`"
+)
 _VM_WATCHDOG = "the watchdog of a virtual machine stops while the machine is paused"
 _VM_WATCHDOG_HINT = (
     "add a fence device, or accept the risk with the property `trust-vm-watchdog: true`"
@@ -171,6 +175,7 @@ class _View:
             longest, name = self._longest_stop(member)
             document["waits_for"] = name if longest > protection.stop_wait else ""
         if found is not None and most_cautious(release, found) is not release:
+            document["needs"] = found.value
             document["advice"] = (
                 "the resource may run twice during a failover: its meta attribute"
                 f" `release` (how it is stopped on quorum loss) is `{release.value}`,"
@@ -301,11 +306,11 @@ class _View:
             case Release.STOP if self._has_fencing:
                 return ""
             case Release.STOP if member.watchdog:
-                return "shorter stop timeouts or a fence device speed up failover"
+                return f"{_SHORTEN}, or add a fence device"
             case Release.STOP:
                 return (
-                    f"add a fence device or {_WATCHDOG} in case the stop fails;"
-                    " shorter stop timeouts speed up failover"
+                    f"{_SHORTEN}; add a fence device or {_WATCHDOG} in case the stop"
+                    " fails"
                 )
             case Release.FENCE if self._has_fencing:
                 return ""

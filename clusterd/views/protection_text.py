@@ -10,6 +10,11 @@ from clusterd.state.documents import ProtectionDocument
 _NAMES_MAX = 8
 
 
+def may_run_twice(document: ProtectionDocument) -> bool:
+    """Tell whether its node found that the resource's `release:` is too optimistic."""
+    return "needs" in document
+
+
 def wait_text(document: ProtectionDocument) -> str:
     """Describe how long a failover waits after the last heartbeat."""
     if document["basis"] == "maintenance":

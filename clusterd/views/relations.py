@@ -23,6 +23,7 @@ from clusterd.state.documents import RelationDocument, RelationKind
 
 PAIRS_MAX = 5000
 """Two sets relate every pair of their members, so their number needs a limit."""
+_STARTS = ("start", "start")
 
 
 class _Link(NamedTuple):
@@ -30,6 +31,7 @@ class _Link(NamedTuple):
     dependent: str
     kind: RelationKind
     is_mandatory: bool
+    actions: tuple[str, str] = _STARTS
 
 
 def relation_documents(configuration: Configuration) -> list[RelationDocument]:
@@ -46,16 +48,23 @@ def relation_documents(configuration: Configuration) -> list[RelationDocument]:
                     yield link._replace(primary=one, dependent=other), constraint.name
 
     return [
-        {
-            "primary": link.primary,
-            "dependent": link.dependent,
-            "kind": link.kind,
-            "mandatory": link.is_mandatory,
-            "constraint": name,
-        }
+        _document(link, name)
         for link, name in dict.fromkeys(islice(pairs(), PAIRS_MAX))
         if link.primary != link.dependent
     ]
+
+
+def _document(link: _Link, constraint: str) -> RelationDocument:
+    document: RelationDocument = {
+        "primary": link.primary,
+        "dependent": link.dependent,
+        "kind": link.kind,
+        "mandatory": link.is_mandatory,
+        "constraint": constraint,
+    }
+    if link.actions != _STARTS:
+        document["actions"] = [*link.actions]
+    return document
 
 
 @IdentityCache
@@ -114,13 +123,16 @@ def _binds_start(constraint: Constraint) -> bool:
 def _links(constraint: Constraint) -> Iterator[_Link]:
     match constraint:
         case Order():
-            yield _order(constraint.first, constraint.then, constraint.kind)
+            actions = (constraint.first_action, constraint.then_action)
+            yield _order(constraint.first, constraint.then, constraint.kind, actions)
         case SetOrder(sets=sets):
             for each, first, then in _within(sets):
-                yield _order(first, then, each.kind or constraint.kind)
+                actions = (each.action or "start", each.action or "start")
+                yield _order(first, then, each.kind or constraint.kind, actions)
             for one, following in pairwise(sets):
+                actions = (one.action or "start", following.action or "start")
                 for first, then in product(one.members, following.members):
-                    yield _order(first, then, constraint.kind)
+                    yield _order(first, then, constraint.kind, actions)
         case _:
             yield from map(_colocation, colocation_pairs(constraint))
 
@@ -133,8 +145,8 @@ def _within(
             yield from ((each, *pair) for pair in pairwise(each.members))
 
 
-def _order(first: str, then: str, kind: OrderKind) -> _Link:
-    return _Link(first, then, "order", kind is OrderKind.MANDATORY)
+def _order(first: str, then: str, kind: OrderKind, actions: tuple[str, str]) -> _Link:
+    return _Link(first, then, "order", kind is OrderKind.MANDATORY, actions)
 
 
 def _colocation(pair: Colocation) -> _Link:

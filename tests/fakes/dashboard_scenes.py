@@ -14,6 +14,7 @@ from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import (
     Admit,
     Configure,
+    Evict,
     SetAttributes,
     SetDrain,
     SetHold,
@@ -73,6 +74,11 @@ load-balancers:
       api:
         members: {{resource: api-clone, port: 5000}}
 """
+FENCED_TEXT = TEXT.replace(
+    "resources:\n",
+    "resources:\n  power: {agent: 'fence:fence_dummy', params: {pcmk_host_list: n2}}\n",
+    1,
+)
 REMOTE_TEXT = """\
 resources:
   vip: {agent: clusterd:VIP, params: {ip: 203.0.113.10}, meta: {release: kernel}}
@@ -183,6 +189,26 @@ def failing(agent_output: str = "cannot bind :2049") -> FakeBackend:
     return backend
 
 
+def waiting_for_fencing() -> FakeBackend:
+    """Return a cluster with a lost node whose resources have not been released."""
+    backend = healthy()
+    (member,) = (each for each in backend.replicated.members if each.name == "n2")
+    reason = "heartbeat timeout after 2.5 s of silence"
+    backend.commit(
+        Evict(
+            node=member.name, session=member.session, reason=reason, wall=backend.wall
+        )
+    )
+    return backend
+
+
+def alone_of_two() -> FakeBackend:
+    """Return a cluster of two voters as the survivor sees it."""
+    backend = _copy(FakeBackend.with_nodes("n1", "n2"))
+    backend.has_quorum, backend.freshness = False, 41.0
+    return backend
+
+
 def without_quorum() -> FakeBackend:
     """Return the healthy cluster as an isolated node sees it."""
     backend = healthy()
@@ -225,5 +251,6 @@ def large(remotes: int = 997) -> FakeBackend:
 
 
 SCENES: dict[str, Callable[[], FakeBackend]] = {
-    each.__name__: each for each in (healthy, empty, failing, without_quorum, large)
+    each.__name__: each
+    for each in (healthy, empty, failing, waiting_for_fencing, without_quorum, large)
 }

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.model.user import Role, TokenKind
-from tests.browser import browser_page, log_in
+from tests.browser import browser_page, log_in, serious_findings
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.web_site import serve_site
 
@@ -15,6 +15,8 @@ pytestmark = [pytest.mark.process, pytest.mark.long]
 PAGES = (
     *("", "nodes", "nodes/n1", "resources/vip", "load-balancers", "load-balancers/web"),
     *("incidents", "configuration", "actions/standby?node=n1", "login"),
+    *("nodes/n2", "resources/storage", "actions/stop?resource=database", "nowhere"),
+    "actions/confirm-off?node=n2",
 )
 
 
@@ -43,12 +45,37 @@ def test_focus_input_and_open_details_survive_an_update(page, site):
 
     assert page.locator("#filter").input_value() == "data"
     assert page.locator("#recent details[open]").count() == 1
-    page.locator("#row-vip a").focus()
+    page.locator("#row-data a").focus()
 
     site.on_loop(lambda: site.backend.come_back("n2"))
     page.locator("#problems").wait_for(state="detached")
 
-    assert page.locator(":focus").inner_text() == "vip"
+    assert page.locator(":focus").inner_text() == "data"
+
+
+def test_filter_applies_while_typing_and_keeps_the_focus(page, site):
+    page.keyboard.press("/")
+    page.keyboard.type("vip")
+    page.locator("#row-database").wait_for(state="detached")
+
+    assert page.url.endswith("/?q=vip")
+    assert page.locator("#row-vip").is_visible()
+
+    for _ in "vip":
+        page.keyboard.press("Backspace")
+    page.locator("#row-database").wait_for()
+
+
+def test_long_agent_output_leaves_the_cleanup_button_in_sight(page, tmp_path):
+    with serve_site(scenes.failing("/srv/" + "x" * 150), tmp_path) as site:
+        log_in(page, site.url, site.token())
+        page.set_viewport_size({"width": 1366, "height": 700})
+        page.goto(f"{site.url}/resources/exports")
+
+        box = page.locator("#failures .action").first.bounding_box()
+
+        assert box["x"] + box["width"] <= 1366
+        page.goto("about:blank")
 
 
 def test_standby_can_be_confirmed_with_the_keyboard_alone(page, site):
@@ -103,7 +130,7 @@ def test_ended_session_returns_to_the_login_page(page, site):
 
 
 @pytest.mark.parametrize("scene", scenes.SCENES)
-def test_no_page_is_wider_than_a_phone_or_desktop(page, tmp_path, scene):
+def test_every_page_fits_phone_and_desktop_and_passes_axe(page, tmp_path, scene):
     """With SCREENSHOTS=DIRECTORY, this also saves a picture of every page."""
     directory = os.environ.get("SCREENSHOTS")
     with serve_site(scenes.SCENES[scene](), tmp_path) as site:
@@ -118,6 +145,7 @@ def test_no_page_is_wider_than_a_phone_or_desktop(page, tmp_path, scene):
                 assert page.evaluate("document.documentElement.scrollWidth") <= width, (
                     path
                 )
+                assert serious_findings(page) == [], (path, width, theme)
                 if directory:
                     name = path.partition("?")[0].replace("/", "-") or "overview"
                     file = Path(directory, f"{scene}-{name}-{width}-{theme}.png")

@@ -6,7 +6,7 @@ from typing import Literal, cast
 
 from clusterd.api.arguments import REQUEST_ID, AnyText, Texts, one_line
 from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
-from clusterd.api.change import preview_lines
+from clusterd.api.change import Change, preview_lines, run_change
 from clusterd.api.config_checks import (
     check_addresses,
     check_agent_names,
@@ -34,6 +34,7 @@ from clusterd.api.proxy_checks import check_proxies
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.responses import (
     ApplyAnswer,
+    ChangeAnswer,
     ComparisonDocument,
     ConfigVersionDocument,
     DiagnosticDocument,
@@ -41,7 +42,11 @@ from clusterd.api.responses import (
     TextDocument,
     ValidationAnswer,
 )
-from clusterd.config.diff import Change, diff
+from clusterd.config.diff import Change as Difference
+from clusterd.config.diff import diff
+from clusterd.config.editing.assignments import apply_edits
+from clusterd.config.editing.document import EditError
+from clusterd.config.editing.meta import meta_edit
 from clusterd.config.late_diagnostics import limit_diagnostics
 from clusterd.config.loader import Loaded
 from clusterd.config.redaction import (
@@ -254,6 +259,58 @@ async def apply_config(
     return _applied(response, await context.commit(command), changed=True)
 
 
+@_loading("target-role", Role.ADMIN, web=Web.CLUSTER)
+async def set_target_role(
+    context: RequestContext, *, resource: ResourceName, stopped: bool, message: str = ""
+) -> ChangeAnswer:
+    """Stop a resource and keep it stopped, or without `stopped` let it start again.
+
+    Like `clusterctl resource stop` and `start`, this sets or removes the meta attribute
+    `target-role` in the configuration text, and stores a new version.
+    """
+    state = context.state()
+    old = state.versions[-1].text if state.versions else ""
+    text = _with_target_role(state, old, resource, "stopped" if stopped else None)
+    if text == old:
+        words = (
+            "is already set to stop" if stopped else "has no `target-role` to remove"
+        )
+        nothing = Change(summary=(f"{resource} {words}",))
+        return await run_change(context, lambda *_: nothing)
+    loaded = await _load_text(context, text, f"version {state.version}")
+    if loaded.configuration is None:
+        raise request_error(
+            "E-EDIT",
+            "the stored configuration is not valid on this node; nothing was changed",
+            "to see its errors: clusterctl config edit",
+        )
+    command = Configure(
+        text=text,
+        configuration=readable(loaded.configuration, state.format),
+        base=state.version,
+        author=context.request.author,
+        message=one_line(message)
+        or f"resource {'stop' if stopped else 'start'} {resource}",
+        wall=context.backend.now_wall(),
+    )
+    words = "stays stopped until it is started" if stopped else "may run again"
+    edit = Change(commands=(command,), summary=(f"{resource} {words}",))
+    return await run_change(context, lambda *_: edit)
+
+
+def _with_target_role(state: Replicated, text: str, name: str, role: str | None) -> str:
+    if name in api_owned(state):
+        raise request_error(
+            "E-EDIT",
+            f"{name} belongs to the Octavia API",
+            "set `admin_state_up` of the load balancer there",
+        )
+    try:
+        return apply_edits(text, [meta_edit(text, name, "target-role", role)])
+    except EditError as error:
+        raise request_error("E-EDIT", str(error), "clusterctl config edit") from None
+
+
 async def reload_agent_metadata(
     context: RequestContext, after: str = "the rolling upgrade was finalized"
 ) -> bool:
@@ -443,7 +500,7 @@ def _comparison(
     loaded: Loaded,
     *,
     ok: bool,
-    changes: tuple[Change, ...] = (),
+    changes: tuple[Difference, ...] = (),
     plan: list[str] | None = None,
 ) -> ComparisonDocument:
     return {
@@ -462,7 +519,7 @@ def _diagnostics(loaded: Loaded) -> list[DiagnosticDocument]:
     ]
 
 
-def _change_document(change: Change) -> DifferenceDocument:
+def _change_document(change: Difference) -> DifferenceDocument:
     found = {
         "kind": change.kind.value,
         "subject": change.subject,

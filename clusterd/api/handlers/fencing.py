@@ -10,7 +10,7 @@ from clusterd.api.errors import no_quorum, not_safe, request_error, require_acce
 from clusterd.api.peers import ask
 from clusterd.api.preconditions import require_quorum_without
 from clusterd.api.protocol import Exit
-from clusterd.api.registry import MethodGroup
+from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.responses import ChangeAnswer
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.backoff import Backoff
@@ -32,7 +32,7 @@ from clusterd.model.resource import Release as ReleaseKind
 from clusterd.model.user import Role
 from clusterd.safety.timing import BOUNDS
 from clusterd.state.activity import is_active
-from clusterd.state.command import Release, StartFencing
+from clusterd.state.command import Evict, Release, StartFencing
 from clusterd.state.fencing_documents import (
     FenceDeviceDocument,
     FencingDocument,
@@ -138,7 +138,7 @@ async def check_devices(
     }
 
 
-@methods.add("fence", Role.ADMIN)
+@methods.add("fence", Role.ADMIN, web=Web.CLUSTER)
 def fence(
     state: Replicated,
     by: Author,
@@ -172,8 +172,12 @@ def fence(
         by_operator=True,
         wall=by.wall,
     )
+    member = known_member(node, state)
+    lost = Evict(node=node, session=member.session, reason=start.reason, wall=by.wall)
     return Change(
-        commands=(start,), summary=(f"fencing of {node} requested ({action.value})",)
+        commands=(start,),
+        summary=(f"fencing of {node} requested ({action.value})",),
+        expected=(lost,) if member.state is MemberState.ONLINE else (),
     )
 
 
@@ -191,7 +195,7 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     return "no other node is online to run the fence agent" if is_alone else ""
 
 
-@methods.add("confirm-off", Role.ADMIN)
+@methods.add("confirm-off", Role.ADMIN, web=Web.CLUSTER)
 async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
     """Confirm manually that a lost node is powered off, allowing recovery.
 

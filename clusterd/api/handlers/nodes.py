@@ -192,7 +192,7 @@ def online(state: Replicated, by: Author, *, nodes: Nodes) -> Change:
     return Change(commands=tuple(commands), summary=tuple(summary))
 
 
-@methods.add("maintenance", Role.OPERATE)
+@methods.add("maintenance", Role.OPERATE, web=Web.CLUSTER)
 def maintenance(
     state: Replicated,
     by: Author,

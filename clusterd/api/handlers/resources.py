@@ -441,7 +441,7 @@ def _clear_holds(
     return Change(commands=commands, summary=tuple(summary))
 
 
-@methods.add("restart", Role.OPERATE)
+@methods.add("restart", Role.OPERATE, web=Web.CLUSTER)
 def restart(
     state: Replicated,
     by: Author,

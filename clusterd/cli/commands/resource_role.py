@@ -12,11 +12,11 @@ from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import complete_resources
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
-from clusterd.config.editing.assignments import Drop, Edit, Put
+from clusterd.config.editing.assignments import Edit
 from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.meta import meta_edit
 from clusterd.config.editing.objects import (
     match_resources,
-    meta_path_of,
     related_resources,
     require_resource,
 )
@@ -65,8 +65,7 @@ def _meta_edits(
     text: str, names: tuple[str, ...], field: str, value: str | None
 ) -> Iterator[Edit]:
     for name in (found for each in names for found in match_resources(text, each)):
-        path = (*meta_path_of(text, name), field)
-        yield Drop(path) if value is None else Put(path, value)
+        yield meta_edit(text, name, field, value)
 
 
 start = _meta_command(

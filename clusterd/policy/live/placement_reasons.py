@@ -57,8 +57,7 @@ class PlacementReasons:
         """Return why a primitive cannot run on a node, or None if it can."""
         general = self.unavailable(node)
         if general is not None:
-            verb = ":" if node.online else " is"
-            text = f"{node.name}{verb} {general.text}"
+            text = f"{node.name} {'is in' if node.online else 'is'} {general.text}"
             return Reason(text=text, rule="PLC-10", source=general.source)
         score = resource.table.scores.get(node)
         if score is None:
@@ -139,6 +138,8 @@ class PlacementReasons:
             return notes
         order = [*resource.active[:1], *w.nodes]
         found = [self.why_not_on(resource, node) for node in order]
+        if resource.active and found[0] is None:
+            found = []  # It may stay, so the other nodes do not explain the stop.
         objections = [each for each in found if each is not None]
         failures = open_failures(self.context, resource)
         known = {f"{node.name}: {each.text}" for node in w.nodes for each in failures}

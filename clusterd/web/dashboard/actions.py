@@ -18,9 +18,11 @@ from fastapi.responses import RedirectResponse, Response
 from clusterd.analysis.documents import OutlookDocument
 from clusterd.analysis.preview import preview_scenario
 from clusterd.api.client import ApiError
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Json
 from clusterd.web.analysis import analyze
-from clusterd.web.auth import Caller, Operator, read_form
+from clusterd.web.auth import Caller, Operator, read_form, with_role
+from clusterd.web.dashboard.action_table import ACTIONS, Action
 from clusterd.web.dashboard.live import Content, Viewer
 from clusterd.web.dashboard.templating import url
 from clusterd.web.errors import WebError, http_status
@@ -29,75 +31,8 @@ router = APIRouter(include_in_schema=False)
 
 TIMEOUT = 30.0
 """Seconds; a plan may have to wait for its turn in the planner."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Action:
-    """A change that the dashboard offers. `title` and `command` name its fields."""
-
-    method: str
-    title: str
-    button: str
-    command: str
-    required: tuple[str, ...] = ()
-    optional: tuple[str, ...] = ()
-    takes_message: bool = False
-    can_interrupt: bool = False
-    """Whether the plan also shows the interruptions, as `clusterctl` does."""
-
-
-ACTIONS = {
-    "move": Action(
-        method="move",
-        title="Move {resource}",
-        button="Move",
-        command="move {resource} {node}",
-        required=("resource",),
-        optional=("node",),
-        takes_message=True,
-        can_interrupt=True,
-    ),
-    "standby": Action(
-        method="standby",
-        title="Put {node} in standby",
-        button="Put in standby",
-        command="standby {node}",
-        required=("node",),
-        optional=("override",),
-        takes_message=True,
-        can_interrupt=True,
-    ),
-    "online": Action(
-        method="online",
-        title="Bring {node} online",
-        button="Bring online",
-        command="online {node}",
-        required=("node",),
-    ),
-    "cleanup": Action(
-        method="cleanup",
-        title="Clear the failures of {resource}",
-        button="Clean up",
-        command="cleanup {resource}",
-        required=("resource",),
-        optional=("node",),
-    ),
-    "drain": Action(
-        method="lb-drain",
-        title="Drain {server} of {balancer}",
-        button="Drain",
-        command="lb drain {balancer} {server}",
-        required=("balancer", "server"),
-        takes_message=True,
-    ),
-    "undrain": Action(
-        method="lb-enable",
-        title="End the drain of {server} of {balancer}",
-        button="End drain",
-        command="lb enable {balancer} {server}",
-        required=("balancer", "server"),
-    ),
-}
+_PLAN_CHANGED = "The plan is no longer the one that you confirmed; review it again."
+_WRONG_NAME = "The name that you typed is not the node's."
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,22 +60,28 @@ class _Request:
     @property
     def params(self) -> dict[str, Json]:
         params: dict[str, Json] = {k: v for k, v in self.fields.items() if v}
-        if "node" in self.action.required:
+        if "nodes" in METHODS[self.action.method].arguments:
             params["nodes"] = [params.pop("node")]
         if "override" in params:
             params["override"] = [params["override"]]
-        return params
+        return {**params, **self.action.fixed}
 
     @property
-    def subject(self) -> tuple[str, str]:
-        """The path of the page that shows the effect."""
-        field = self.action.required[0]
-        section = {"balancer": "load-balancers"}.get(field, f"{field}s")
-        return section, self.fields[field]
+    def subject(self) -> tuple[str, ...]:
+        """The path of the page that shows the effect; empty for the whole cluster."""
+        for field, value in self.fields.items():
+            if value:
+                return {"balancer": "load-balancers"}.get(field, f"{field}s"), value
+        return ()
+
+    def text(self, template: str) -> str:
+        """Fill in one of the action's texts."""
+        subject = self.subject[-1] if self.subject else "the cluster"
+        return template.format(subject=subject, **self.fields)
 
     @property
     def command(self) -> str:
-        words = ["clusterctl", self.action.command.format(**self.fields).strip()]
+        words = ["clusterctl", self.text(self.action.command).strip()]
         words += [
             f"--{each} {self.fields[each]}"
             for each in self.action.optional
@@ -153,6 +94,7 @@ class _Request:
 async def show_plan(viewer: Viewer, caller: Operator, name: str) -> Response:
     """Show what an action would do, with a form to confirm it."""
     wanted = _Request.parse(name, viewer.request.query_params)
+    await with_role(wanted.action.role)(caller)
     return await viewer.show_form(await _plan(caller, wanted))
 
 
@@ -161,14 +103,17 @@ async def confirm(viewer: Viewer, caller: Operator, name: str) -> Response:
     """Commit an action if its plan is still the one that was shown."""
     form = await read_form(viewer.request)
     wanted = _Request.parse(name, form)
+    await with_role(wanted.action.role)(caller)
     method, message = wanted.action.method, form.get("message", "")
+    if wanted.action.danger and form.get("name", "").strip() != wanted.subject[-1]:
+        return await viewer.show_form(await _plan(caller, wanted, message, _WRONG_NAME))
     params = {**wanted.params, "request_id": form.get("request_id") or None}
     origin = _origin(viewer, wanted)
     try:
         now: Any = await caller.call(method, {**params, "dry_run": True}, TIMEOUT)
         if now["would_change"]:  # Otherwise it is done, perhaps by a repeated POST.
             if _digest(now) != form.get("plan"):
-                changed = await _plan(caller, wanted, message, has_changed=True)
+                changed = await _plan(caller, wanted, message, _PLAN_CHANGED)
                 return await viewer.show_form(changed)
             reason = {"message": message} if wanted.action.takes_message else {}
             await caller.call(method, {**params, **reason}, TIMEOUT)
@@ -189,7 +134,7 @@ def _origin(viewer: Viewer, wanted: _Request) -> str:
 
 
 async def _plan(
-    caller: Caller, wanted: _Request, message: str = "", *, has_changed: bool = False
+    caller: Caller, wanted: _Request, message: str = "", objection: str = ""
 ) -> Content:
     action = wanted.action
     params = {**wanted.params, "dry_run": True}
@@ -209,14 +154,14 @@ async def _plan(
         "digest": _digest(answer),
         "request_id": secrets.token_hex(12),
         "message": message,
-        "has_changed": has_changed,
+        "objection": objection,
     }
-    code = HTTPStatus.CONFLICT if has_changed else HTTPStatus.OK
-    return Content("plan.html", action.title.format(**wanted.fields), variables, code)
+    code = HTTPStatus.CONFLICT if objection else HTTPStatus.OK
+    return Content("plan.html", wanted.text(action.title), variables, code)
 
 
 def _refusal(wanted: _Request, error: ApiError) -> Content:
-    title = wanted.action.title.format(**wanted.fields)
+    title = wanted.text(wanted.action.title)
     variables = {"wanted": wanted, "fault": error.fault}
     return Content("refused.html", title, variables, http_status(error.fault))
 

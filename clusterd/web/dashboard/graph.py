@@ -13,7 +13,14 @@ COLUMN_MAX = 8
 WIDTH, HEIGHT = 184, 52
 GAP_X, GAP_Y = 116, 20
 MARGIN = 4
-_VERBS = {"order": "after", "colocation": "with", "anti-colocation": "apart"}
+_LABELS = {"order": "then", "colocation": "with", "anti-colocation": "apart"}
+_VERBS = {"colocation": "runs with", "anti-colocation": "avoids"}
+_ACTIONS = {
+    "start": "starts",
+    "stop": "stops",
+    "promote": "is promoted",
+    "demote": "is demoted",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,6 +52,14 @@ class Graph:
     boxes: list[Box]
     arrows: list[Arrow]
     omitted: int
+
+
+def relation_words(relation: RelationDocument) -> tuple[str, str]:
+    """Return the words after the dependent's name, and those after the primary's."""
+    if relation["kind"] != "order":
+        return _VERBS[relation["kind"]], ""
+    first, then = relation.get("actions", ("start", "start"))
+    return f"{_ACTIONS[then]} after", "" if first == "start" else _ACTIONS[first]
 
 
 def build_graph(name: str, relations: Iterable[RelationDocument]) -> Graph | None:
@@ -104,7 +119,7 @@ def _arrow(a: Box, b: Box, found: list[RelationDocument], *, is_left: bool) -> A
     bend = x2 - 24 if is_left else x1 + 20
     return Arrow(
         path=f"M{x1} {y1}H{bend - 16}C{bend} {y1} {bend} {y2} {bend + 16} {y2}H{x2}",
-        label=", ".join(sorted({_VERBS[each["kind"]] for each in found})),
+        label=", ".join(sorted({_LABELS[each["kind"]] for each in found})),
         x=x1 + 40 if is_left else x2 - 44,
         y=(y1 if is_left else y2) - 7,
         is_mandatory=any(each["mandatory"] for each in found),

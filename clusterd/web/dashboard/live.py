@@ -23,6 +23,7 @@ from clusterd.api.protocol import Json
 from clusterd.model.user import Role
 from clusterd.state.documents import HistoryDocument, StatusDocument
 from clusterd.web.auth import CALL_SECONDS, Caller, Feed
+from clusterd.web.dashboard.action_table import ACTIONS, allowed_actions
 from clusterd.web.dashboard.listing import Selection
 from clusterd.web.dashboard.lookups import Lookups, Result
 from clusterd.web.dashboard.templating import render
@@ -145,6 +146,7 @@ class PageViewer:
             caller=self.caller,
             path=self.request.url.path,
             query=self.request.query_params,
+            done=ACTIONS.get(self.request.query_params.get("done", "")),
             now=status["now_wall"] + self.feed.age if status else 0,
         )
         return HTMLResponse(html, status_code)
@@ -216,10 +218,9 @@ class PageViewer:
             feed=feed,
             title=content.title,
             selection=self._selection,
-            may_operate=may_operate
-            and feed.is_responding
-            and status is not None
-            and status["quorum"]["has"],
+            allowed=allowed_actions(self.caller.role, status)
+            if status is not None and feed.is_responding
+            else {},
             **content.variables,
         )
         event = f"event: page\ndata: {json.dumps(html)}\n\n"

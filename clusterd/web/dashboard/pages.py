@@ -9,7 +9,7 @@ from http import HTTPStatus
 from typing import Any
 
 from fastapi import APIRouter
-from fastapi.responses import Response
+from fastapi.responses import RedirectResponse, Response
 
 from clusterd.analysis.status_text import leaf_resources, member_rank, resource_state
 from clusterd.state.documents import (
@@ -21,6 +21,7 @@ from clusterd.state.documents import (
 from clusterd.state.load_balancers.documents import PoolDocument, PoolServerDocument
 from clusterd.views.incidents import incident_concerns, incidents
 from clusterd.views.legacy_text import problem_kind
+from clusterd.views.protection_text import may_run_twice
 from clusterd.web.dashboard import matrix
 from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE
@@ -63,6 +64,12 @@ async def node_page(viewer: Viewer, name: str) -> Response:
     return await viewer.show(partial(_node, name))
 
 
+@router.get("/resources")
+async def resources_page(_: Viewer) -> Response:
+    """Lead to the overview, which lists the resources."""
+    return RedirectResponse("/", HTTPStatus.SEE_OTHER)
+
+
 @router.get("/resources/{name}")
 async def resource_page(viewer: Viewer, name: str) -> Response:
     """Show a resource, the reasons for its placement and its dependencies."""
@@ -94,7 +101,7 @@ async def configuration_page(viewer: Viewer) -> Response:
 
 
 @router.get("/configuration/{version}")
-async def version_page(viewer: Viewer, version: int) -> Response:
+async def version_page(viewer: Viewer, version: str) -> Response:
     """Show what a stored configuration version changed."""
     return await viewer.show(partial(_configuration, version))
 
@@ -110,6 +117,7 @@ async def _overview(page: PageContext) -> Content:
         "resource_counts": matrix.count_states(
             map(resource_state, status["resources"])
         ),
+        "risks": [each for each in status.get("protection", ()) if may_run_twice(each)],
         "incidents": _recent(page),
     }
     return Content("overview.html", "Overview", variables)
@@ -170,23 +178,26 @@ async def _resource(name: str, page: PageContext) -> Content:
     resource = next((each for each in members if each["name"] == name), top)
     names = matrix.names_in(resource)
     placements, relations = await asyncio.gather(
-        explain_placement(page, resource["name"]),
+        explain_placement(page, resource["name"], names),
         page.query("relations", status["config"]["version"]),
     )
     related = relations.value["relations"] if relations.value else []
     cells = matrix.Cells(status).of(resource)
+    protection = [e for e in status.get("protection", ()) if e["resource"] in names]
     ordinary = ("started", "unpromoted")
     by_attention = sorted(cells.items(), key=lambda e: e[1].state in ordinary)
+    problems = _with_links(
+        [e for e in status["problems"] if e["what"] in names], status
+    )
     variables = {
         "resource": resource,
         "top": top,
-        "problems": [(e, "", "") for e in status["problems"] if e["what"] in names],
+        "problems": [(each, "", failed) for each, _, failed in problems],
         "holds": [each for each in status["holds"] if each["resource"] in names],
         "failures": [each for each in status["failures"] if each["resource"] in names],
         "operations": [e for e in status["operations"] if e["resource"] in names],
-        "protection": [
-            each for each in status.get("protection", ()) if each["resource"] in names
-        ],
+        "protection": protection,
+        "is_at_risk": any(map(may_run_twice, protection)),
         "listing": page.selection.apply(by_attention, lambda e: f"{e[0]} {e[1].state}"),
         "targets": _move_targets(top, status),
         "placements": placements,
@@ -273,22 +284,23 @@ async def _incidents(page: PageContext) -> Content:
     return Content("incidents.html", "Incidents", {"listing": listing})
 
 
-async def _configuration(number: int | None, page: PageContext) -> Content:
+async def _configuration(wanted: str | None, page: PageContext) -> Content:
     active = page.status["config"]["version"]
     log = await page.query("config-log", active)
     versions = log.value["versions"] if log.value else []
     numbers = [each["version"] for each in versions]
-    if number is None:
-        number = max(numbers, default=0)
-    elif log.value and not log.is_outdated and number not in numbers:
-        return _not_found("configuration version", str(number))
+    number = max(numbers, default=0)
+    if wanted is not None:
+        number = {str(each): each for each in numbers}.get(wanted, 0)
+        if log.value and not log.is_outdated and not number:
+            return _not_found("configuration version", wanted)
     previous = max((each for each in numbers if each < number), default=None)
     version = next((each for each in versions if each["version"] == number), None)
 
-    async def text_of(wanted: int | None) -> list[str]:
-        if wanted is None:
+    async def text_of(stored: int | None) -> list[str]:
+        if stored is None:
             return []
-        shown: Any = await page.caller.call("config-show", {"version": wanted})
+        shown: Any = await page.caller.call("config-show", {"version": stored})
         return list(shown["text"].splitlines())
 
     async def compare_texts(_: object) -> list[str]:

@@ -4,7 +4,7 @@ Both need the agents' parameters and so the role `operate`, as in `clusterctl`. 
 viewers get the scores and reasons of the daemon's own plan.
 """
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable, Iterable
 from dataclasses import dataclass
 from typing import Any
 
@@ -24,6 +24,7 @@ from clusterd.policy.explain.what_if import WhatIf
 from clusterd.web.analysis import analyze
 from clusterd.web.dashboard.live import PageContext, period
 from clusterd.web.dashboard.lookups import Result
+from clusterd.web.dashboard.resource_details import ResourceDetails, resource_details
 
 REFRESH = 30.0
 """Seconds; rules and retries depend on the time as well as on the state."""
@@ -36,10 +37,14 @@ class Placements:
     instances: list[InstanceFinding]
     what_if: tuple[WhatIf, ...] = ()
     notes: tuple[str, ...] = ()
+    details: ResourceDetails | None = None
+    """From the same state, so that a page fetches that only once."""
 
 
-async def explain_placement(page: PageContext, name: str) -> Result[Placements]:
-    """Return the explanation of a resource that the viewer's role allows."""
+async def explain_placement(
+    page: PageContext, name: str, parts: Collection[str]
+) -> Result[Placements]:
+    """Explain a resource and describe its `parts`, as far as the role allows."""
 
     def explain(scenario: LiveScenario) -> Placements:
         sample = scenario.with_sample()
@@ -48,7 +53,9 @@ async def explain_placement(page: PageContext, name: str) -> Result[Placements]:
         is_clone = report.explanation.kind == "clone"
         taken = {each.node for each in found if each.node}
         needed = [e for e in found if not (is_clone and is_surplus(e, taken))]
-        return Placements(needed, report.what_if, (*report.recovery, *sample.warnings))
+        notes = (*report.recovery, *sample.warnings)
+        details = resource_details(scenario.state, parts)
+        return Placements(needed, report.what_if, notes, details)
 
     async def fetch(_: Placements | None) -> Placements:
         if page.may_operate:

@@ -12,6 +12,8 @@ from clusterd.analysis import explanation_text, status_text
 from clusterd.analysis.durations import format_seconds, format_span
 from clusterd.model.score import score_text
 from clusterd.state.name_lists import abbreviate
+from clusterd.views.protection_text import summaries
+from clusterd.web.dashboard.graph import relation_words
 
 _TONES = {
     word: tone
@@ -63,7 +65,13 @@ _environment = Environment(
     auto_reload=False,
     lstrip_blocks=True,
 )
-_environment.globals.update(url=url, words=status_text, why=explanation_text)
+_environment.globals.update(
+    url=url,
+    words=status_text,
+    why=explanation_text,
+    relation_words=relation_words,
+    protection_summaries=summaries,
+)
 _environment.filters.update(
     tone=tone,
     utc=_utc,

@@ -40,7 +40,7 @@ ROLES = {
         fail fence fencing-test node-link node-remove rotate-keys secret-set
         node-address
         backup restore restore-confirm restore-upload
-        timing-set upgrade-finalize user-create user-remove users vote
+        target-role timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke
         lbaas-create lbaas-delete lbaas-set-members lbaas-update
         provider-check provider-delete provider-put
@@ -52,6 +52,7 @@ WEB = {
     Web.CLUSTER: """
         cleanup config-diff config-log config-show health history links members move
         online plan relations scheduler-state standby
+        confirm-off fence maintenance restart target-role
     """,
     Web.LOAD_BALANCERS: """
         lb-drain lb-enable lb-list lb-show logout whoami lbaas-create lbaas-delete
@@ -148,7 +149,7 @@ def test_clients_do_not_import_the_handlers():
 
 def test_methods_that_parse_or_plan_are_isolated() -> None:
     costly = {name for name in METHODS if name.startswith("lbaas-")}
-    costly |= {"config-validate", "config-diff", "config-apply", "plan"}
+    costly |= {"config-validate", "config-diff", "config-apply", "plan", "target-role"}
     costly |= {"lb-render", "lb-export", "provider-check", "provider-report"}
 
     assert {name for name, each in METHODS.items() if each.is_isolated} == costly

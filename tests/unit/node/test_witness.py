@@ -109,4 +109,4 @@ def test_lost_witness_is_not_reported_as_shut_down() -> None:
     local = local_view(machine.facts(world.now), machine.state, machine.settings)
     (found,) = node_problems(machine.state, local)
     assert (found["kind"], found["severity"]) == ("node-down", "warning")
-    assert found["cause"].startswith("no heartbeat")
+    assert found["cause"].startswith("heartbeat timeout")

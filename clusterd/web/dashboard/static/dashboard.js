@@ -4,6 +4,7 @@
 
 const SILENCE_MAX = 3000; // Milliseconds. The server sends a tick at least every second.
 const RETRY_PAUSE = 1000;
+const TYPING_PAUSE = 150;
 const root = document.documentElement;
 const byId = (id) => document.getElementById(id);
 
@@ -101,7 +102,6 @@ function showTimes(within) {
 // The stream
 
 function follow(live) {
-  const address = live.dataset.stream ?? location.pathname + location.search;
   let source = null;
   let heard = performance.now();
   let opened = heard;
@@ -122,7 +122,7 @@ function follow(live) {
 
   function connect() {
     source?.close();
-    source = new EventSource(address);
+    source = new EventSource(live.dataset.stream ?? location.pathname + location.search);
     opened = performance.now();
     source.addEventListener("page", (event) => update(live, JSON.parse(event.data)));
     source.addEventListener("tick", (event) => {
@@ -143,6 +143,21 @@ function follow(live) {
       if (answer?.status === 503) trouble = "The daemon does not respond.";
     });
   }
+
+  // The server filters, so the stream is opened again with the new query.
+  let typing;
+  live.addEventListener("input", (event) => {
+    if (event.target.id !== "filter") return;
+    clearTimeout(typing);
+    typing = setTimeout(() => {
+      const query = event.target.value.trim();
+      history.replaceState(null, "", query ? `?${new URLSearchParams({ q: query })}` : location.pathname);
+      connect();
+    }, TYPING_PAUSE);
+  });
+  live.addEventListener("submit", (event) => {
+    if (event.target.id === "filter-form") event.preventDefault();
+  });
 
   // A browser allows six connections to a server, so hidden tabs give theirs up.
   document.addEventListener("visibilitychange", () => {

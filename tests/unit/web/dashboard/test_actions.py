@@ -85,6 +85,127 @@ def test_cleanup_from_a_problem_clears_the_failures(tmp_path):
         assert not site.backend.state().status.fail_counts
 
 
+def test_stop_shows_its_dependents_and_start_restores_the_text(site):
+    admin = site.browser()
+    before = site.backend.state().versions[-1].text
+
+    plan = follow(admin, load(admin, "/resources/database"), "Stop")
+
+    assert "stop vip" in text(plan, "steps")
+    assert "clusterctl resource stop database" in text(plan)
+    assert site.backend.state().versions[-1].text == before
+
+    submit(admin, plan, message="new schema")
+    await_text(admin, "/resources/database", "actions", "Start…")
+
+    assert site.backend.state().versions[-1].message == "new schema"
+    assert not [e for e in site.backend.running if "postgres" in str(e)]
+
+    submit(admin, follow(admin, load(admin, "/resources/database"), "Start"))
+    await_text(admin, "/resources/database", "facts", "3 of 3")
+
+    assert site.backend.state().versions[-1].text == before
+
+
+def test_restart_is_planned_and_recorded(site, browser):
+    plan = follow(browser, load(browser, "/resources/vip"), "Restart")
+    assert "restart vip on n1" in text(plan, "steps")
+
+    submit(browser, plan, message="new certificate")
+
+    await_text(browser, "/incidents", "main", "new certificate")
+
+
+@pytest.mark.parametrize(
+    ("path", "label", "held", "option"),
+    [
+        ("/", "Cluster maintenance", (None, None), ""),
+        ("/nodes/n2", "Maintenance", ("n2", None), " --node n2"),
+        ("/resources/vip", "Maintenance", (None, "vip"), " --resource vip"),
+    ],
+)
+def test_maintenance_begins_and_ends_on_the_page(
+    site, browser, path, label, held, option
+):
+    plan = follow(browser, load(browser, path), label)
+    assert text(plan).endswith(f"clusterctl maintenance on{option}")
+
+    assert submit(browser, plan).headers["location"] == f"{path}?done=maintenance"
+
+    (hold,) = site.backend.state().status.holds
+    assert (hold.kind.value, hold.node, hold.resource) == ("maintenance", *held)
+    await_text(browser, path, "holds", "End maintenance")
+    submit(browser, follow(browser, load(browser, path), "End maintenance"))
+    assert site.backend.state().status.holds == ()
+
+
+def test_fencing_needs_a_device_and_the_typed_name(site):
+    admin = site.browser()
+    assert "E-NO-FENCING" in text(load(admin, "/actions/fence?node=n2", 409))
+    site.on_loop(lambda: scenes.configure(site.backend, scenes.FENCED_TEXT, "a", ""))
+
+    plan = follow(admin, load(admin, "/nodes/n2"), "Fence")
+
+    assert "n2 will be powered off or reset" in text(plan)
+    assert "move data n2 →" in text(plan, "steps")
+    assert submit(admin, plan, name="n3").status_code == 409
+    assert site.backend.state().fencings == ()
+
+    assert submit(admin, plan, name="n2", message="smoke").status_code == 303
+    (fencing,) = site.backend.state().fencings
+    assert (fencing.target, fencing.reason) == ("n2", "smoke")
+
+
+def test_confirm_off_is_offered_for_a_lost_node_and_releases_it(tmp_path):
+    with serve_site(scenes.waiting_for_fencing(), tmp_path) as site:
+        admin = site.browser()
+        assert "Confirm off" not in text(load(admin, "/nodes/n1"))
+
+        plan = follow(admin, load(admin, "/nodes/n2"), "Confirm off")
+
+        assert "data may be lost" in text(plan)
+        assert "start data on" in text(plan, "steps")
+        assert submit(admin, plan, name="n2").status_code == 303
+        await_text(admin, "/resources/storage", "heading", "Started")
+
+
+def test_without_quorum_only_the_takeover_of_two_nodes_is_offered(tmp_path):
+    with serve_site(scenes.alone_of_two(), tmp_path) as site:
+        admin = site.browser()
+        page = load(admin, "/nodes/n2")
+        assert page.xpath("//a[starts-with(@href, '/actions')]/text()") == [
+            "Confirm off…"
+        ]
+
+        done = submit(admin, follow(admin, page, "Confirm off"), name="n2")
+
+        assert done.status_code == 303
+        assert site.backend.state().members[1].state.value == "offline"
+
+
+@pytest.mark.parametrize(
+    "request_", ["stop?resource=vip", "fence?node=n2", "confirm-off?node=n2"]
+)
+def test_role_operate_is_neither_offered_nor_allowed_admin_actions(site, request_):
+    operator = site.browser(Role.OPERATE)
+    name, _, query = request_.partition("?")
+    for path in ("/nodes/n2", "/resources/vip"):
+        assert not load(operator, path).xpath(f"//a[contains(@href, '/{name}?')]")
+    index = site.backend.state().index
+
+    shown = operator.get(f"/actions/{request_}")
+    sent = operator.post(f"/actions/{name}", data=dict([query.split("=")], name="n2"))
+
+    assert (shown.status_code, sent.status_code) == (403, 403)
+    assert site.backend.state().index == index
+
+
+def test_generated_resource_cannot_be_stopped_by_itself(site):
+    page = load(site.browser(), "/actions/stop?resource=web-proxy", 409)
+
+    assert "load balancer" in text(page)
+
+
 def test_plan_that_has_changed_is_shown_again_instead_of_committed(site, browser):
     plan = load(browser, "/actions/standby?node=n2")
     submit(browser, load(browser, "/actions/move?resource=vip&node=n2"))

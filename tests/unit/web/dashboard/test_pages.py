@@ -233,7 +233,7 @@ def test_names_messages_and_agent_output_stay_text(tmp_path):
             ("/load-balancers/{}", 404),
             ("/actions/{}", 404),
             ("/actions/move?resource={}", 404),
-            ("/configuration/{}", 400),
+            ("/configuration/{}", 404),
         ):
             pages[path] = load(
                 client, path.replace("{}", "%22%3E%3Cimg src=x%3E"), status
@@ -287,3 +287,53 @@ def test_old_version_shows_its_own_changes_and_not_later_ones(tmp_path):
     assert "203.0.113.11" not in second
     assert "params.ip 203.0.113.10 → 203.0.113.11" in third
     assert "params.password" not in third
+
+
+def test_resource_page_has_parameters_operations_and_agent_output(tmp_path):
+    with serve_site(scenes.failing(), tmp_path) as site:
+        operator, reader = site.browser(Role.OPERATE), site.browser(Role.READ)
+
+        settings = text(load(operator, "/resources/database"), "settings")
+        failed = load(operator, "/resources/exports")
+
+        assert "password ***" in settings
+        assert "monitor promoted 9" in settings
+        assert "ip 203.0.113.10" in text(load(operator, "/resources/vip"), "settings")
+        assert "start exports n3 exit 1" in text(failed, "results")
+        assert "cannot bind :2049" in text(failed, "results")
+        assert "Clean up" in text(failed, "problems")
+        assert "Requires the role" in text(load(reader, "/resources/vip"), "settings")
+
+
+def test_order_after_a_promotion_names_the_action(tmp_path):
+    backend = scenes.healthy()
+    old = "first: database,"
+    promoted = f"{old} first-action: promote, then-action: start,"
+    scenes.configure(backend, scenes.TEXT.replace(old, promoted), "alice", "")
+    with serve_site(backend, tmp_path) as site:
+        shown = text(load(site.browser(), "/resources/api-clone"), "dependencies")
+
+    assert "api-clone starts after database is promoted" in shown
+    assert "vip starts after api-clone mandatory" in shown
+
+
+def test_load_balancer_is_degraded_while_a_node_of_its_clone_is_down(tmp_path):
+    backend = scenes.healthy()
+    backend.lose("n2")
+    backend.settle()
+    with serve_site(backend, tmp_path) as site:
+        assert "Degraded" in text(
+            load(site.browser(), "/load-balancers/web"), "heading"
+        )
+
+
+def test_wrong_addresses_get_a_page_with_navigation(tmp_path):
+    with serve_site(scenes.healthy(), tmp_path) as site:
+        browser = site.browser()
+
+        assert browser.get("/resources").headers["location"] == "/"
+        for path in ("/configuration/abc", "/nowhere"):
+            page = load(browser, path, 404)
+            assert page.xpath("//a[@href='/incidents']")
+            assert "There is no" in text(page)
+            assert "E-USAGE" not in text(page)

@@ -5,6 +5,7 @@ because a new process for each poll would load the machine and distort the measu
 """
 
 import json
+import os
 import shlex
 import shutil
 import subprocess
@@ -23,7 +24,8 @@ from scripts.lab.topology import Lab
 from scripts.lab.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
-BIN = Path(sys.prefix) / "bin"
+BIN = Path(os.environ.get("CLUSTERD_LAB_BIN") or Path(sys.prefix, "bin"))
+"""The programs under test; the variable selects those of another installation."""
 DAEMON = "bin/clusterd( |$)"
 """Pattern for the daemon's command line; it does not match its child processes."""
 PERIOD = 0.3

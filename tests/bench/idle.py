@@ -1,4 +1,4 @@
-"""Measure the CPU time of three idle voters on timing `fast`.
+"""Measure the CPU time and memory of three idle voters on timing `fast`.
 
 First without resources, then with examples/control-plane.yaml. `observe` reads CPU,
 memory and traffic from /proc for the other benchmarks too.
@@ -75,6 +75,9 @@ def _report(cluster: Cluster, title: str) -> None:
         parts = ", ".join(f"{part} {cpu:.2f}" for part, cpu in used.items())
         role = "coordinator" if node.name == coordinator else "follower"
         lines.append(f"  {node.name} {role:11} {sum(used.values()):5.2f}: {parts}")
+        own = [e for e in costs if e.node == node.name and e.part in OWN_PARTS]
+        sizes = ", ".join(f"{each.part} {each.pss:.0f}" for each in own)
+        lines.append(f"    {sum(each.pss for each in own):.0f} MiB PSS: {sizes}")
     sys.stdout.write("\n".join([*lines, ""]))
     sys.stdout.flush()
 

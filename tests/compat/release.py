@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
+import venv
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -116,6 +117,18 @@ def released_package(release):
 
     (package,) = _cached(release, "package", build).glob("*.deb")
     return package
+
+
+def released_programs(release):
+    """Return the `bin` directory of a virtual environment with a release."""
+
+    def install(prefix):
+        venv.create(prefix, symlinks=True, with_pip=True)
+        with tempfile.TemporaryDirectory() as source:
+            extract(release.commit, source)
+            subprocess.run([prefix / "bin/pip", "install", "-qq", source], check=True)
+
+    return _cached(release, "venv", install) / "bin"
 
 
 def released_tree(release=FIRST):

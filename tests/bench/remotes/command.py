@@ -6,29 +6,27 @@ requests the VIP every 10 ms. All share this machine's cores.
 """
 
 import argparse
+import signal
 import sys
 import time
 from itertools import pairwise
 from statistics import median
 
 from clusterd.safety.timing import REMOTE
+from scripts.lab.cluster import DAEMON
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host, LabError
-from scripts.lab.testbed import boot_now, wall_now
-from scripts.lab.traffic import outage
+from scripts.lab.testbed import wall_now
 from tests.bench.idle import OWN_PARTS, observe
 from tests.bench.remotes import generator
-from tests.bench.remotes.fleet_lab import FleetLab, fleet_lab, say
+from tests.bench.remotes.fleet_lab import TIMEOUT, FleetLab, fleet_lab, say
 
 POWER_CUTS = ("power-cut-vip", "power-cut-coordinator")
 VANISHING_SHARE = 10
 """One in this many members loses power at the end."""
 MEMBERS_PER_PROCESS = 225
 """One event loop with several hundred more misses its connection timeouts."""
-RETURN_MAX = 500
-"""A voter returns only up to this size: on two cores, the generator cannot do more TLS
-handshakes in time. Above it there is one power cut, and the coordinator stays off."""
 STARTED_TOGETHER = 5
 REAL_IDLE_SECONDS = 30.0
 """One monitor interval."""
@@ -83,10 +81,9 @@ def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:
         )
         fleet.report_idle_voters()
         fleet.report_status_time()
-    if sizes[-1] <= RETURN_MAX:
-        _power_cuts(fleet, repeats, alone)
-    elif repeats:
-        _lose_coordinator(fleet, alone)
+    _power_cuts(fleet, repeats, alone)
+    _restart_voters(fleet)
+    _upgrade(fleet)
     _vanish(fleet, vanishing, {generator.member_name(each) for each in range(gone)})
 
 
@@ -127,18 +124,31 @@ def _power_cuts(
     return medians
 
 
-def _lose_coordinator(fleet: FleetLab, alone: dict[str, float]) -> None:
-    """Cut the coordinator's power, and watch until every lease had to be renewed."""
-    name, testbed = "power-cut-coordinator", fleet.testbed
-    node = BY_NAME[name].choose(testbed)
-    began, start = wall_now(), boot_now()
-    node.power_cut()
-    time.sleep(2 * REMOTE.lease)
-    seconds = outage(testbed.traffic.since(start)).seconds
+def _restart_voters(fleet: FleetLab) -> None:
+    """Kill the daemons of all voters, and start them again at once."""
+    cluster, began = fleet.testbed.cluster, wall_now()
+    for node in cluster.lab.nodes:
+        node.send_signal(signal.SIGKILL, DAEMON)
+    cluster.start_all()
+    fleet.wait("heartbeats from every member", lambda _: _hears_all(fleet))
+    took = wall_now() - began
+    time.sleep(REMOTE.lease)
     say(
-        f"  {name}, once: outage {seconds:.2f} s, {seconds / alone[name]:.2f} times"
-        f" that without; two holders for {testbed.holders.overlap_seconds(start):.3f}"
-        f" s; {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
+        f"  all voters restart: they hear all members after {took:.0f} s;"
+        f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
+    )
+    fleet.wait_for_instances(len(fleet.remotes()))
+
+
+def _upgrade(fleet: FleetLab) -> None:
+    cluster, began = fleet.testbed.cluster, wall_now()
+    words = ("cluster", "upgrade", "apply", "--yes", "--pause=0s", "--batch=50")
+    done = cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=TIMEOUT)
+    if done.returncode:
+        raise LabError(f"the upgrade failed: {done.stderr[-2000:]}")
+    say(
+        f"  upgrade in batches of 50: {wall_now() - began:.0f} s;"
+        f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
     )
 
 
@@ -174,13 +184,17 @@ def _false_losses(fleet: FleetLab, since_wall: float, gone: set[str]) -> str:
         and (each["state"] != "online" or each["since_wall"] > since_wall)
         for name, each in fleet.remotes().items()
     )
-    expired = sum(
-        line.startswith(generator.LEASE_EXPIRED)
-        and float(line.split()[-1]) > since_wall
+    reports = [
+        words
         for log in fleet.testbed.lab.directory.glob("g*.log")
         for line in log.read_text().splitlines()
-    )
-    return f"{lost} false losses, {expired} expired leases"
+        if line.startswith((generator.LEASE_EXPIRED, generator.RENEWED_LATE))
+        and float((words := line.split())[-1]) > since_wall
+    ]
+    expired = sum(each[0] == generator.LEASE_EXPIRED for each in reports)
+    spare = [float(each[1]) for each in reports if each[0] == generator.RENEWED_LATE]
+    least = f"{min(spare):.1f} s" if spare else "over half"
+    return f"{lost} false losses, {expired} expired leases, {least} of a lease to spare"
 
 
 def _real(fleet: FleetLab, count: int) -> None:

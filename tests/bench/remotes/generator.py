@@ -2,7 +2,8 @@
 
 Usage: `python generator.py TOKEN FIRST COUNT`. Each member joins with the token, has
 its own certificate and streams, and runs the daemon's `RemoteMachine`. Only the runner
-and the guard are simulated: agents succeed at once.
+and the guard are simulated: agents succeed at once. A member reports an outdated build
+until it is told to reload, which reopens its streams.
 """
 
 import asyncio
@@ -12,6 +13,7 @@ import os
 import resource
 import secrets
 import sys
+from collections.abc import Mapping
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -19,6 +21,7 @@ from clusterd import __version__
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited, RunnerAttached
+from clusterd.host.build import LOADED_BUILD
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
@@ -39,10 +42,14 @@ from clusterd.node.inputs import (
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.timing import REMOTE, parse_timing
+from clusterd.wire.peer_calls import BUILDS, RELOAD, UNKNOWN_REQUEST, BuildReport
 from clusterd.wire.remote_frame import ViewDelivery
 
 LEASE_EXPIRED = "lease-expired"
 """Starts the output line for a member whose lease has ended."""
+RENEWED_LATE = "renewed-late"
+"""Starts a line with the seconds that were left, if that is under half of the lease."""
+RELOAD_SECONDS = 0.5
 CONCURRENT_JOINS = 2
 """A join counts until all streams are open, so that a busy machine slows the joins."""
 JOIN_ATTEMPTS = 10
@@ -68,6 +75,10 @@ class GeneratedMember:
         """Set once there has been a stream to every voter."""
         self._active: set[str] = set()
         self._forfeited = 0
+        self._peers: Mapping[NodeName, str] = {}
+        self._build = "0.0.1"
+        self._lease = (0, 0.0)
+        """The session, and the end of its lease."""
         self._expiry: asyncio.TimerHandle | None = None
         settings = NodeSettings(
             name=name,
@@ -90,7 +101,7 @@ class GeneratedMember:
         handlers = VoterHandlers(
             on_message=self._on_message,
             on_connection=self._on_connection,
-            on_request=_ignore_request,
+            on_request=self._on_request,
         )
         self._client = RemoteClient(local, handlers)
         machine = RemoteMachine(settings, None, boot_time())
@@ -108,11 +119,31 @@ class GeneratedMember:
         inner = message.view if isinstance(message, ViewDelivery) else message
         self._runtime.feed(VoterReceived(sender=voter, message=inner))
 
+    async def _on_request(self, _voter: NodeName, body: bytes) -> bytes:
+        if body.startswith(RELOAD.prefix):
+            asyncio.get_running_loop().call_later(RELOAD_SECONDS, self._reload)
+            self._build = ""
+            return RELOAD.response.encode(None)
+        if not body.startswith(BUILDS.prefix):
+            return UNKNOWN_REQUEST
+        running = {"daemon": self._build}
+        return BUILDS.response.encode(
+            BuildReport(
+                installed=LOADED_BUILD, running=running, is_reloading=not self._build
+            )
+        )
+
+    def _reload(self) -> None:
+        self._build = LOADED_BUILD
+        self._client.set_voters({})
+        self._client.set_voters(self._peers)
+
     def _perform(self, effect: Effect) -> None:
         match effect:
             case SendVoter(to=to, message=message):
                 self._client.send(to, message)
             case Connect(peers=voters):
+                self._peers = voters
                 self._client.set_voters(voters)
             case RunAgent():
                 self._runtime.feed(self._run(effect))
@@ -136,6 +167,10 @@ class GeneratedMember:
     def _hold(self, lease: HoldLease) -> None:
         if self._expiry is not None:
             self._expiry.cancel()
+        (session, until), self._lease = self._lease, (lease.session, lease.until)
+        is_renewed = session == lease.session and 0 < until < lease.until
+        if is_renewed and (spare := until - boot_time()) < REMOTE.lease / 2:
+            self._print(f"{RENEWED_LATE} {spare:.1f}")
         left = max(0.0, lease.until - boot_time())
         self._expiry = asyncio.get_running_loop().call_later(left, self._release, lease)
 
@@ -156,10 +191,6 @@ class GeneratedMember:
     def _print(self, text: str) -> None:
         sys.stdout.write(f"{text} {self._name} {wall_time():.3f}\n")
         sys.stdout.flush()
-
-
-async def _ignore_request(_voter: NodeName, _body: bytes) -> bytes:
-    return b""
 
 
 async def _join(token: Token, number: int) -> JoinResult:

@@ -16,8 +16,10 @@ import sys
 import tempfile
 import venv
 from pathlib import Path
+from typing import NoReturn
 
-ROOT = Path(__file__).resolve().parent.parent
+from scripts.debian_root import RELEASES, ROOT, command_on
+
 TEMPLATES = ROOT / "packaging/debian"
 PREFIX = Path("usr/lib/clusterd")
 PYTHON = f"python3.{sys.version_info.minor}"
@@ -45,11 +47,22 @@ def main() -> None:
         metavar="DIR",
         help="directory for the package (default: dist)",
     )
+    parser.add_argument(
+        "--release",
+        choices=RELEASES,
+        help="Debian release to build for (default: this machine's); needs root and a"
+        " Debian mirror",
+    )
     options = parser.parse_args()
+    if options.release and os.geteuid():
+        parser.error("--release needs root")
     if options.wheel and not options.wheel.is_file():
         parser.error(f"--wheel: {options.wheel} is not a file")
     os.umask(0o022)
+    os.environ.pop("PYTHONPATH", None)  # pip would take the checkout for installed.
     try:
+        if options.release:
+            _build_on(options.release, options.wheel, options.output.resolve())
         with tempfile.TemporaryDirectory(prefix="clusterd-deb-") as scratch:
             package = _build(Path(scratch), options.wheel, options.output)
     except (subprocess.CalledProcessError, OSError) as error:
@@ -62,6 +75,17 @@ def debian_version(version: str) -> str:
     public, plus, local = version.partition("+")
     public = re.sub(r"(?<=\d)(a|b|rc)(?=\d)", r"~\1", public).replace(".dev", "~~dev")
     return f"{public}{plus}{local}"
+
+
+def _build_on(release: str, wheel: Path | None, output: Path) -> NoReturn:
+    """Become this script in a root directory of that release."""
+    output.mkdir(parents=True, exist_ok=True)
+    words, shared = ["scripts/deb", f"--output={output}"], [output]
+    if wheel:
+        words.append(f"--wheel={wheel.resolve()}")
+        shared.append(wheel.resolve().parent)
+    command = command_on(release, words, *shared)
+    os.execvp(command[0], command)  # noqa: S606
 
 
 def _build(scratch: Path, wheel: Path | None, output: Path) -> Path:
@@ -89,7 +113,10 @@ def _build(scratch: Path, wheel: Path | None, output: Path) -> Path:
     _relocate(stage)
     _link_for_octavia(stage)
     _add_documentation(stage)
-    version = debian_version(wheel.name.split("-")[1])
+    # The revision lets APT replace the package in an upgrade to the next release.
+    system = platform.freedesktop_os_release()
+    revision = f"0+{system['ID']}{system.get('VERSION_ID', '')}"
+    version = f"{debian_version(wheel.name.split('-')[1])}-{revision}"
     command = ["dpkg", "--print-architecture"]
     architecture = subprocess.check_output(command, text=True).strip()  # noqa: S603
     _write_control(stage, version, architecture)
@@ -137,6 +164,9 @@ def _add_documentation(stage: Path) -> None:
     shared = stage / "usr/share/clusterd"
     shared.mkdir()
     (shared / "prometheus").symlink_to(f"/{PREFIX}/share/clusterd/prometheus")
+    namespace = stage / "usr/share/ansible/collections/ansible_collections/clusterd"
+    namespace.mkdir(parents=True)
+    (stage / PREFIX / "share/clusterd/ansible").rename(namespace / "ha")
 
 
 def _write_control(stage: Path, version: str, architecture: str) -> None:

@@ -1,17 +1,17 @@
 #!/bin/sh -eu
 # Process 1 of a lab host until it executes systemd.
 #
-# usage: boot.sh NAME DISK SHARED DEVICES [READ_ONLY_DIRECTORY...]
+# usage: boot.sh NAME ROOT DISK SHARED DEVICES [READ_ONLY_DIRECTORY...]
 #
 # The host shares this machine's kernel and its root is the real root, so everything
 # that a boot or a shutdown would change machine-wide is absent or read-only.
-name=$1 disk=$2 shared=$3 devices=$4
-shift 4
+name=$1 root=$2 disk=$3 shared=$4 devices=$5
+shift 5
 
 mount --make-rprivate /
 mkdir -p "$disk/upper" "$disk/work" "$disk/root"
 mount -t overlay overlay "$disk/root" \
-    -o "lowerdir=/,upperdir=$disk/upper,workdir=$disk/work,index=off"
+    -o "lowerdir=$root,upperdir=$disk/upper,workdir=$disk/work,index=off"
 cd "$disk/root"
 
 read_only() {

@@ -138,7 +138,7 @@ class Host:
     """A machine that boots again after a reboot or a watchdog reset.
 
     `pid` is its systemd as seen from outside, None without power. `resets` has the
-    cause of every boot but those of `power_on`.
+    cause of every boot but those of `power_on`. Its disk is an overlay of `root`.
     """
 
     def __init__(self, rack: Rack, number: int) -> None:
@@ -147,6 +147,7 @@ class Host:
         self.mac = f"02:00:00:00:00:{number:02x}"
         self.pid: int | None = None
         self.resets: list[str] = []
+        self.root = Path("/")
         self.watchdog_timeout: float | None = None
         self._rack = rack
         self._number = number
@@ -254,7 +255,7 @@ class Host:
                 *("unshare", "--pid", "--fork", "--kill-child"),
                 *(*_JOIN_CGROUP, self._cgroup / "root"),
                 *("unshare", *namespaces),
-                *("sh", "-eu", BOOT_SCRIPT, self.name),
+                *("sh", "-eu", BOOT_SCRIPT, self.name, self.root),
                 *(rack.directory / "disks" / self.name, rack.shared),
                 *(" ".join(rack.devices), *rack.read_only),
             ],

@@ -45,6 +45,11 @@ def download_repository(directory: Path, *packages: str) -> Path:
     subprocess.run(
         ["apt-get", "-qq", "install", *options, cache, *packages], check=True
     )
+    return index_repository(directory)
+
+
+def index_repository(directory: Path) -> Path:
+    """Make an APT repository of the packages in a directory."""
     (directory / "Packages").write_text(
         "".join(
             subprocess.check_output(["dpkg-deb", "--field", each], text=True)

@@ -5,10 +5,10 @@ The packages are installed only there, so nothing is enabled or started on the m
 
 import hashlib
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
+from scripts.debian_root import bootstrap
 from scripts.lab.host import LabError
 
 CACHE = Path(
@@ -36,20 +36,13 @@ def build_image() -> None:
     """Install Debian 12 with all services disabled, unless it is cached."""
     if IMAGE.exists():
         return
-    if shutil.which("mmdebstrap") is None:
-        _run("apt-get", "update")
-        _run("apt-get", "install", "--yes", "--no-install-recommends", "mmdebstrap")
-    partial = IMAGE.with_suffix(".partial")
-    shutil.rmtree(partial, ignore_errors=True)
-    CACHE.mkdir(parents=True, exist_ok=True)
-    # The mounts of an interrupted installation end with their namespace.
-    _run(
-        *("unshare", "--mount", "mmdebstrap", "--variant=important", "--mode=root"),
-        *("--dpkgopt=force-unsafe-io", f"--include={','.join(PACKAGES)}"),
-        *("bookworm", str(partial)),
-    )
-    disable_services(partial)
-    partial.rename(IMAGE)
+    installed = IMAGE.with_suffix(".enabled")
+    try:
+        bootstrap(installed, "12", PACKAGES, "important")
+    except subprocess.CalledProcessError as error:
+        raise LabError(f"cannot install the OpenStack packages: {error}") from None
+    disable_services(installed)
+    installed.rename(IMAGE)
 
 
 def disable_services(root: Path) -> None:
@@ -58,9 +51,4 @@ def disable_services(root: Path) -> None:
         for link in root.glob(pattern):
             link.unlink()
     (root / "etc/resolv.conf").write_text("")  # The lab has no name server.
-    (root / "etc/hostname").unlink()
-
-
-def _run(*command: str) -> None:
-    if subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode:
-        raise LabError(f"cannot install the OpenStack packages: {command[0]} failed")
+    (root / "etc/hostname").unlink(missing_ok=True)

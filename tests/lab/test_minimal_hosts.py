@@ -1,0 +1,142 @@
+"""The README's installation, as printed, on hosts with little more than systemd."""
+
+import re
+import shutil
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache
+
+import pytest
+
+from scripts.debian_root import CACHE, bootstrap
+from scripts.lab.cluster import ROOT
+from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root, wait_until
+from tests.lab.debian import can_install_packages, index_repository
+from tests.lab.tutorial import blocks, split_prompt
+from tests.source_tree import copy_source
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.skipif(
+        not can_install_packages() or cgroup2_root() is None,
+        reason="needs Debian, systemd and cgroup v2",
+    ),
+]
+
+README = ROOT / "README.md"
+VIP = f"{NETWORK}.10"
+TIMEOUT = 300.0
+FIRST_BOOT = """
+rm -rf /etc/apt/sources.list.d
+. /etc/os-release
+echo "deb [trusted=yes] file:/lab/$VERSION_ID ./" >/etc/apt/sources.list
+cp /lab/$VERSION_ID/clusterd_*.deb /lab/site.yaml /srv
+apt-get update
+"""
+DOWNLOAD = """
+mkdir -p "$1/lists/partial" "$1/partial"
+echo "Dir \\"$0\\"; Dir::State::lists \\"$1/lists\\"; Dir::Cache \\"$1\\";
+Dir::Cache::archives \\"$1\\"; Debug::NoLocking true;" >"$1/apt.conf"
+export APT_CONFIG="$1/apt.conf"
+apt-get -qq update
+apt-get -qq install --yes --download-only "$1"/clusterd_*.deb haproxy
+"""
+"""Fetches what the root directory `$0` lacks for the README's first command."""
+FETCH = f"""
+import urllib.request as r
+for _ in range(6): print(r.urlopen("http://{VIP}/", timeout=2).read().decode())
+"""
+
+
+def minimal_root(release):
+    root = CACHE / f"{release}-minimal"
+    bootstrap(root, release, ("systemd-sysv", "dbus"), "apt")
+    assert not (root / "usr/bin/python3").exists()
+    return root
+
+
+@pytest.fixture(scope="module")
+def repository(tmp_path_factory):
+    """Return a function that builds a release's package and gets its dependencies."""
+
+    @cache
+    def build(release):
+        source, found = (tmp_path_factory.mktemp(each) for each in ("source", "debian"))
+        deb = [copy_source(source) / "scripts/deb", "--release", release]
+        subprocess.run([*deb, "--output", found], check=True)
+        subprocess.run(
+            ["sh", "-ec", DOWNLOAD, minimal_root(release), found], check=True
+        )
+        return index_repository(found)
+
+    return build
+
+
+def shell(host, script):
+    script = f"export DEBIAN_FRONTEND=noninteractive; cd /srv; exec 2>&1; {script}"
+    return host.run("setsid", "--wait", "sh", "-ec", script, timeout=TIMEOUT)
+
+
+def follow_readme(hosts):
+    steps = next(each for each in blocks(README) if each.kind == "console")
+    tokens = []
+    for name, printed in map(split_prompt, steps.lines):
+        command = printed
+        for number, token in enumerate(tokens, start=1):
+            command = command.replace(f"TOKEN-{number}", token)
+        chosen = [each for each in hosts if name in ("all", each.name)]
+        with ThreadPoolExecutor() as pool:
+            output, *_ = pool.map(shell, chosen, [command] * len(chosen))
+        if "cluster token" in command:
+            tokens += re.findall(r"^\S{40,}$", output, re.MULTILINE)
+
+
+def await_servers(rack, hosts):
+    """Wait until six requests in a row succeed and reach exactly these hosts."""
+
+    def is_served():
+        fetch = [*rack.on_switch, "env", "-i", sys.executable, "-c", FETCH]
+        pages = subprocess.run(
+            fetch, capture_output=True, text=True, check=False
+        ).stdout
+        servers = re.findall(r"served by (\w+)", pages)
+        return len(servers) == 6 and set(servers) == {each.name for each in hosts}
+
+    wait_until("every host serves the page", is_served, TIMEOUT, period=1.0)
+
+
+@pytest.mark.parametrize(
+    "releases",
+    [("13", "13", "13"), pytest.param(("12", "13", "12"), marks=pytest.mark.long)],
+    ids="-".join,
+)
+def test_readme_gives_a_service_that_survives_a_power_cut(
+    tmp_path, repository, releases
+):
+    with Rack(tmp_path, hosts=3) as rack:
+        for release in set(releases):
+            shutil.copytree(repository(release), rack.shared / release)
+        site = next(each for each in blocks(README) if each.kind == "yaml")
+        (rack.shared / "site.yaml").write_text("\n".join(site.lines) + "\n")
+        (rack.shared / "install").write_text(FIRST_BOOT)
+        call("chmod", "-R", "a+rX", rack.shared)  # APT reads as another user.
+        call(*rack.on_switch, "ip", "address", "add", f"{NETWORK}.1/24", "dev", "br0")
+        for host, release in zip(rack.hosts, releases, strict=True):
+            host.root = minimal_root(release)
+            host.power_on()
+            host.await_boot()
+            route = ("ip", "route", "add", "default", "via", f"{NETWORK}.1")
+            call("nsenter", f"--target={host.pid}", "--net", *route)
+
+        follow_readme(rack.hosts)
+
+        await_servers(rack, rack.hosts)
+        for path in (
+            "clusterd/prometheus/clusterd.rules.yaml",
+            "ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml",
+        ):
+            shell(rack.hosts[0], f"test -s /usr/share/{path}")
+        (holder,) = (e for e in rack.hosts if f"{VIP}/" in shell(e, "ip address"))
+        holder.power_off()
+        await_servers(rack, [each for each in rack.hosts if each is not holder])

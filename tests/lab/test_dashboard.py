@@ -60,6 +60,17 @@ def test_operator_moves_the_address_and_sees_every_fault(capsys, power_cuts):
         assert balanced.holder() is target
         _screenshot(page, "resource")
 
+        for action, is_served in (("Stop", False), ("Start", True)):
+            page.get_by_role("link", name=f"{action}…").click()
+            page.locator("#steps", has_text=f"{action.lower()} web on").wait_for()
+            page.get_by_role("button", name=action, exact=True).click()
+            page.locator("#runs-on a").wait_for(
+                state="attached" if is_served else "detached"
+            )
+            page.locator("#results").wait_for()
+        balanced.await_convergence()
+        target = balanced.holder() if balanced.holder() in others else target
+
         page.goto(f"{web.url}/load-balancers/web")
         with balanced.traffic(slow=0.0):
             page.locator("#traffic section:nth-child(3) polyline").wait_for(

@@ -21,6 +21,13 @@ MESSAGE_MAX = 64 * 1024 * 1024
 HANDSHAKE_TIMEOUT = 5.0
 """Seconds a server allows for a TLS handshake; gRPC's default is two minutes."""
 
+ATTACH_TIMEOUT = 20.0
+"""The same on the peer port, and for a remote member's first message.
+
+A restarted voter works on the handshakes of all members at once, so they finish late
+and together. With a shorter limit none would finish, and the retries would never end.
+"""
+
 CONNECTIONS_MAX = 4096
 METADATA_MAX = 8 * 1024
 
@@ -108,7 +115,10 @@ def _server_side(current: Credentials) -> grpc.ServerCertificateConfiguration:
 
 
 def server_options(
-    *, message_max: int = MESSAGE_MAX, connections_max: int = CONNECTIONS_MAX
+    *,
+    message_max: int = MESSAGE_MAX,
+    connections_max: int = CONNECTIONS_MAX,
+    handshake_timeout: float = ATTACH_TIMEOUT,
 ) -> list[tuple[str, int]]:
     """Return the options of a gRPC server; the defaults are for the peer port."""
     # Unauthenticated clients must not exhaust the daemon's file descriptors.
@@ -116,7 +126,7 @@ def server_options(
     connections = min(connections_max, descriptors // 4)
     return [
         ("grpc.max_allowed_incoming_connections", connections),
-        ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_TIMEOUT * 1000)),
+        ("grpc.server_handshake_timeout_ms", int(handshake_timeout * 1000)),
         ("grpc.absolute_max_metadata_size", METADATA_MAX),
         # A second daemon on this port must fail rather than share its connections.
         ("grpc.so_reuseport", 0),

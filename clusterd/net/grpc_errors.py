@@ -1,5 +1,8 @@
 """Translate gRPC errors into messages that an operator can act on."""
 
+import os
+import socket
+
 import grpc
 
 from clusterd.model.names import NodeName
@@ -68,6 +71,17 @@ def describe_rpc_error(
     if connecting and any(each in details for each in _CLOSED_FRAGMENTS):
         return f"{address}: {_explain_closed_handshake(local)}"
     return f"{address}: {details or error.code().name.lower()}"
+
+
+def describe_connect_error(error: Exception, address: str) -> str:
+    """Return why a plain TCP connection failed, in the words of a failed call."""
+    if isinstance(error, socket.gaierror):
+        details = "DNS resolution failed"
+    elif isinstance(error, OSError) and error.errno:
+        details = os.strerror(error.errno)
+    else:
+        details = str(error) or "Connection timed out"
+    return f"{address}: {dict(_CAUSES).get(details, details)}"
 
 
 def _explain_closed_handshake(local: LocalNode) -> str:

@@ -9,6 +9,7 @@ from clusterd.model.note import Level, Note
 from clusterd.net.certificate_checks import with_issuer
 from clusterd.net.channels import (
     CONNECT_DEADLINE,
+    HANDSHAKE_TIMEOUT,
     bind_port,
     server_credentials,
     server_options,
@@ -68,7 +69,11 @@ class JoinServer:
     async def start(self) -> None:
         """Start serving. Raises NetworkError if the address cannot be bound."""
         options = [
-            *server_options(message_max=REQUEST_BYTES, connections_max=CONNECTIONS_MAX),
+            *server_options(
+                message_max=REQUEST_BYTES,
+                connections_max=CONNECTIONS_MAX,
+                handshake_timeout=HANDSHAKE_TIMEOUT,
+            ),
             ("grpc.max_concurrent_streams", 1),
             ("grpc.max_connection_age_ms", _CONNECTION_AGE_MS),
             ("grpc.max_connection_age_grace_ms", _CONNECTION_AGE_MS),

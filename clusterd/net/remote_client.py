@@ -18,10 +18,15 @@ import grpc
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
-from clusterd.net.addresses import links_of
-from clusterd.net.channels import open_channel
-from clusterd.net.errors import PeerUnreachableError
-from clusterd.net.grpc_errors import describe_rpc_error, is_refusal, is_removal
+from clusterd.net.addresses import links_of, split_address
+from clusterd.net.channels import ATTACH_TIMEOUT, open_channel
+from clusterd.net.errors import NetworkError, PeerUnreachableError
+from clusterd.net.grpc_errors import (
+    describe_connect_error,
+    describe_rpc_error,
+    is_refusal,
+    is_removal,
+)
 from clusterd.net.local_node import LocalNode
 from clusterd.net.remote_calls import (
     ATTACH_METHOD,
@@ -45,10 +50,13 @@ from clusterd.wire.remote_frame import (
 )
 
 CONNECT_TIMEOUT = 4.0
-"""Seconds; a restarted voter has a thousand TLS handshakes to do."""
+"""Seconds for the TCP connection that tests whether a voter listens."""
 BACK_OFF_STEP = 1.0
 BACK_OFF_MAX = 3.0
 """Seconds; the pause is random, so that remote members do not dial together."""
+OVERLOAD_BACK_OFF_MAX = 30.0
+"""Seconds; the limit after a handshake timed out. Quick retries would keep a voter
+busy with handshakes that never finish."""
 STAGGER_STEP = 0.01
 STAGGER_MAX = 8.0
 """A member that still reaches a majority waits one step longer per member ID, modulo
@@ -60,7 +68,7 @@ _JITTER = secrets.SystemRandom()
 _QUEUE_MAX = 1024
 _SERVING_MAX = 16
 _CHANNEL_OPTIONS = {
-    "grpc.min_reconnect_backoff_ms": int(CONNECT_TIMEOUT * 1000),
+    "grpc.min_reconnect_backoff_ms": int(ATTACH_TIMEOUT * 1000),
     # Bandwidth probes would add a ping and its response to every heartbeat.
     "grpc.http2.bdp_probe": 0,
 }
@@ -94,10 +102,11 @@ class _VoterLink:
         voter: NodeName,
         address: str,
         handlers: VoterHandlers,
-        has_majority: Callable[[], bool],
+        links: Mapping[NodeName, "_VoterLink"],
     ) -> None:
         self._local = local
-        self._has_majority = has_majority
+        self._links = links
+        """This link and those to the other voters."""
         self._voter = voter
         self._handlers = handlers
         self.address = address
@@ -108,6 +117,8 @@ class _VoterLink:
         self._received_at = 0.0
         self._last_error = ""
         self._failures = 0
+        self.is_opening_first = False
+        """A handshake is in progress that began without a stream to any voter."""
         self.calls: StreamCalls | None = None
         """None while there is no stream."""
 
@@ -139,23 +150,41 @@ class _VoterLink:
     async def run(self) -> None:
         """Connect and reconnect until cancelled."""
         while True:
-            await self._attempt()
+            is_overloaded = await self._attempt()
             self._failures += 1
             longest = min(BACK_OFF_MAX, self._failures * BACK_OFF_STEP)
+            if is_overloaded:
+                longest = OVERLOAD_BACK_OFF_MAX
             await asyncio.sleep(_JITTER.uniform(longest / 10, longest))
-            await self._stagger()
 
-    async def _stagger(self) -> None:
-        """Wait for this member's turn, unless it needs the stream for its lease."""
+    async def _await_turn(self) -> None:
+        """Let the streams that leases depend on go first, also other members'."""
         left = self._local.raft_id * STAGGER_STEP % STAGGER_MAX
-        while left > 0 and self._has_majority():
-            await asyncio.sleep(min(left, BACK_OFF_STEP))
-            left -= BACK_OFF_STEP
+        while left > 0:
+            links = self._links.values()
+            connected = sum(each.calls is not None for each in links)
+            opening = sum(each.is_opening_first for each in links)
+            if 2 * (connected + opening) <= len(links):
+                return
+            await asyncio.sleep(BACK_OFF_STEP if opening else min(left, BACK_OFF_STEP))
+            if not opening:
+                left -= BACK_OFF_STEP
 
-    async def _attempt(self) -> None:
-        """Connect, run the stream until it is lost, and log the cause."""
+    async def _attempt(self) -> bool:
+        """Connect, run the stream until it is lost, and log the cause.
+
+        Return whether the voter listens, but did not finish the handshake in time.
+        """
         address = self._current = next(self._addresses)
-        cause, level = "", Level.WARNING
+        cause, level = await _test_port(address), Level.WARNING
+        if cause:
+            self._report(cause, level)
+            return False
+        if self._failures:
+            await self._await_turn()
+        clock = asyncio.get_running_loop()
+        began, received_at = clock.time(), self._received_at
+        self.is_opening_first = all(e.calls is None for e in self._links.values())
         try:
             await self._run_stream(address)
         except grpc.aio.AioRpcError as error:
@@ -165,6 +194,12 @@ class _VoterLink:
             level = Level.ERROR if is_refusal(error) else level
         except (TimeoutError, WireError, _StreamLostError, *_CALL_ENDED) as error:
             cause = f"{address}: {str(error) or 'no response'}"
+        self.is_opening_first = False
+        self._report(cause, level)
+        has_connected = self._received_at != received_at
+        return not has_connected and clock.time() - began > ATTACH_TIMEOUT / 2
+
+    def _report(self, cause: str, level: Level) -> None:
         # With several addresses the causes alternate; the first one is enough.
         is_new = "," not in self.address or level is Level.ERROR
         if not self._last_error or (is_new and cause != self._last_error):
@@ -180,7 +215,7 @@ class _VoterLink:
         async with channel:
             method = f"/{ATTACH_SERVICE}/{ATTACH_METHOD}"
             call = channel.stream_stream(method, None, None)(None)
-            async with asyncio.timeout(CONNECT_TIMEOUT):
+            async with asyncio.timeout(ATTACH_TIMEOUT):
                 await self._handshake(call)
             calls = StreamCalls(
                 self._voter,
@@ -211,6 +246,7 @@ class _VoterLink:
 
     def _set_connected(self, calls: StreamCalls) -> None:
         self.calls, self._last_error, self._failures = calls, "", 0
+        self.is_opening_first = False
         self._received_at = asyncio.get_running_loop().time()
         text = f"connected to `{self._voter}` at {self._current}"
         self._log("peer-connected", Level.INFO, text)
@@ -276,9 +312,6 @@ class RemoteClient:
         """The voters to which there is a stream."""
         return tuple(name for name, link in self._links.items() if link.calls)
 
-    def _has_majority(self) -> bool:
-        return 2 * len(self.connected) > len(self._links)
-
     def set_voters(self, voters: Mapping[NodeName, str]) -> None:
         """Set the voters and their addresses; unchanged ones keep their streams."""
         for name, link in list(self._links.items()):
@@ -288,7 +321,7 @@ class RemoteClient:
         for name, address in voters.items():
             if name not in self._links and name != self._local.node:
                 link = _VoterLink(
-                    self._local, name, address, self._handlers, self._has_majority
+                    self._local, name, address, self._handlers, self._links
                 )
                 self._links[name] = link
                 task = self._running[name] = asyncio.create_task(link.run())
@@ -320,6 +353,20 @@ class RemoteClient:
         """Close all streams."""
         self.set_voters({})
         await asyncio.gather(*self._tasks, return_exceptions=True)
+
+
+async def _test_port(address: str) -> str:
+    """Return why nothing listens, or ""; a gRPC channel would cost far more."""
+    loop = asyncio.get_running_loop()
+    try:
+        async with asyncio.timeout(CONNECT_TIMEOUT):
+            transport, _ = await loop.create_connection(
+                asyncio.Protocol, *split_address(address)
+            )
+    except (OSError, UnicodeError, NetworkError) as error:
+        return describe_connect_error(error, address)
+    transport.close()
+    return ""
 
 
 async def _read_bytes(call: Stream) -> bytes:

@@ -18,7 +18,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.authorization import REMOVED_PREFIX
 from clusterd.net.certificate_checks import is_trusted
-from clusterd.net.channels import HANDSHAKE_TIMEOUT
+from clusterd.net.channels import ATTACH_TIMEOUT
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.grpc_errors import sender_mismatch_message
 from clusterd.net.local_node import SILENCE_HEARTBEATS, LocalNode
@@ -117,6 +117,11 @@ class _Stream:
         """The newest view, while one is queued."""
         self.secrets: tuple[str, ...] = ()
         """Those of the last view, while this node is the member's relay."""
+        self.encoded_view = b""
+        """The view at the head of `queue`, once it has had its turn."""
+        self.is_encoding = False
+        self.ack: RenewAck | None = None
+        """Sent before `queue`, which may wait for the views of all other members."""
         self.queue: deque[FromVoter] = deque()
         self.filled = asyncio.Event()
         self.closed = asyncio.Event()
@@ -124,8 +129,12 @@ class _Stream:
     def put(self, frame: FromVoter) -> bool:
         """Queue a frame; return False if it is dropped.
 
-        A view takes the place of a queued one, so it is never dropped.
+        A view or an acknowledgement takes the place of a queued one.
         """
+        if isinstance(frame, RenewAck):
+            self.ack = frame
+            self.filled.set()
+            return True
         if isinstance(frame, View):
             queued, self.view, self.secrets = self.view, frame, frame.secrets
             if queued is not None:
@@ -149,7 +158,7 @@ class RemoteStreams:
         self._deleted_secrets: set[str] = set()
         self._counts = RemoteStatistics()
         self._log = LimitedLog(local.log, _now)
-        self._encoding = asyncio.Lock()
+        self._to_encode: deque[_Stream] = deque()
         self._renewals: list[tuple[_Stream, Renew]] = []
         self._sweep_timer: asyncio.TimerHandle | None = None
 
@@ -248,7 +257,7 @@ class RemoteStreams:
             raise _CloseStreamError(reason, grpc.StatusCode.RESOURCE_EXHAUSTED)
         self._opening.append(node)
         try:
-            async with asyncio.timeout(HANDSHAKE_TIMEOUT):
+            async with asyncio.timeout(ATTACH_TIMEOUT):
                 return await context.read()
         finally:
             self._opening.remove(node)
@@ -347,26 +356,46 @@ class RemoteStreams:
         while True:
             await stream.filled.wait()
             stream.filled.clear()
-            while stream.queue:
-                frame = stream.queue.popleft()
-                if isinstance(frame, View):
-                    await context.write(await self._encode_view(stream))
-                else:
-                    await context.write(voter_frame_to_bytes(frame))
+            while data := self._next_frame(stream):
+                await context.write(data)
 
-    async def _encode_view(self, stream: _Stream) -> bytes:
-        # One view per event loop iteration: a change may concern every remote member.
-        async with self._encoding:
-            await asyncio.sleep(0)
-            view, stream.view = stream.view, None
-            assert view is not None, "set when it was queued"
-            values = {
-                name: value
-                for name in view.secrets
-                if (value := self._handlers.read_secret(name)) is not None
-                or name in self._deleted_secrets
-            }
-            return voter_frame_to_bytes(ViewDelivery(view=view, values=values))
+    def _next_frame(self, stream: _Stream) -> bytes:
+        """Return what to send now, if anything."""
+        queue = stream.queue
+        if stream.ack is not None and not stream.encoded_view:
+            ack, stream.ack = stream.ack, None
+            return voter_frame_to_bytes(ack)
+        if not queue:
+            return b""
+        if not isinstance(queue[0], View):
+            return voter_frame_to_bytes(queue.popleft())
+        data, stream.encoded_view = stream.encoded_view, b""
+        if data:
+            queue.popleft()
+        elif not stream.is_encoding:
+            stream.is_encoding = True
+            self._to_encode.append(stream)
+            if len(self._to_encode) == 1:
+                asyncio.get_running_loop().call_soon(self._encode_view)
+        return data
+
+    def _encode_view(self) -> None:
+        """Encode one view per loop iteration: a change may concern every member."""
+        stream = self._to_encode.popleft()
+        if self._to_encode:
+            asyncio.get_running_loop().call_soon(self._encode_view)
+        view, stream.view, stream.is_encoding = stream.view, None, False
+        assert view is not None, "set when it was queued"
+        values = {
+            name: value
+            for name in view.secrets
+            if (value := self._handlers.read_secret(name)) is not None
+            or name in self._deleted_secrets
+        }
+        stream.encoded_view = voter_frame_to_bytes(
+            ViewDelivery(view=view, values=values)
+        )
+        stream.filled.set()
 
     def _schedule_sweep(self) -> None:
         due = _now() + SILENCE / SILENCE_HEARTBEATS

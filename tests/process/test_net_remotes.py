@@ -18,8 +18,9 @@ from clusterd.net.local_node import LocalNode
 from clusterd.net.remote_calls import ATTACH_METHOD, ATTACH_SERVICE, FRAME_MAX
 from clusterd.net.remote_client import RemoteClient, VoterHandlers
 from clusterd.net.remote_streams import RemoteHandlers
-from clusterd.node.remote.messages import Subscribe, Unsubscribe, View
+from clusterd.node.remote.messages import Submitted, Subscribe, Unsubscribe, View
 from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted
 from clusterd.wire.frame import Hello
 from clusterd.wire.remote_frame import (
     Request,
@@ -155,7 +156,7 @@ def test_messages_and_requests_travel_both_ways():
     run(scenario)
 
 
-def test_newer_view_replaces_a_queued_one_and_carries_only_its_secrets():
+def test_newest_view_is_sent_with_its_secrets_and_holds_up_no_acknowledgement():
     async def scenario():
         async with attached() as (voter, remote):
             voter.secrets |= {"db": "a", "other": "b"}
@@ -167,9 +168,9 @@ def test_newer_view_replaces_a_queued_one_and_carries_only_its_secrets():
                 voter.remotes.send(R1, each)
             voter.remotes.send(R1, ACK)
 
-            await voter.until(lambda: ACK in remote.messages)
+            await voter.until(lambda: len(remote.messages) == 2)
             newest = ViewDelivery(view=views[-1], values={"db": "a"})
-            assert remote.messages == [newest, ACK]
+            assert remote.messages == [ACK, newest]
 
     run(scenario)
 
@@ -198,7 +199,7 @@ def test_full_queue_drops_messages():
     async def scenario():
         async with attached() as (voter, _):
             for _ in range(remote_streams.QUEUE_MAX + 5):
-                voter.remotes.send(R1, ACK)
+                voter.remotes.send(R1, Submitted(request="1", reply=Accepted(index=1)))
 
             assert voter.remotes.statistics().dropped == 5
 

@@ -119,7 +119,9 @@ class VoterLinks(Renewals):
     def on_link_changed(self, voter: NodeName, now: float, *, is_up: bool) -> None:
         """React to an opened or broken connection before the heartbeats show it."""
         if is_up:
-            self.renew_soon(now)
+            # A returning voter must not cost an extra round from every member.
+            if 2 * len(self._answering(now)) <= len(self._ids):
+                self.renew_soon(now)
             return
         self._down.add(voter)
         if voter == self.relay:

@@ -163,7 +163,8 @@ class FleetLab:
 def fleet_lab(voters: int) -> Iterator[FleetLab]:
     """Yield the lab with timed event loops on its voters."""
     screen = Screen((), on_stderr=True)
-    prefix = (sys.executable, "-P", timed_daemon.__file__)
+    # On a machine of its own, a daemon would not start behind the generator.
+    prefix = ("chrt", "--rr", "1", sys.executable, "-P", timed_daemon.__file__)
     with bootstrapped_cluster(
         screen, keep=False, timing="fast", prefix=prefix, nodes=voters
     ) as cluster:

@@ -26,6 +26,7 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import ExitCode
+from clusterd.net import remote_client
 from clusterd.net.errors import JoinError
 from clusterd.net.join import JoinResult, join
 from clusterd.net.local_node import LocalNode
@@ -49,6 +50,7 @@ LEASE_EXPIRED = "lease-expired"
 """Starts the output line for a member whose lease has ended."""
 RENEWED_LATE = "renewed-late"
 """Starts a line with the seconds that were left, if that is under half of the lease."""
+FAILED_TEST_SECONDS = 0.2
 RELOAD_SECONDS = 0.5
 CONCURRENT_JOINS = 2
 """A join counts until all streams are open, so that a busy machine slows the joins."""
@@ -226,6 +228,19 @@ async def _generate(token: Token, numbers: range) -> None:
     await asyncio.Event().wait()
 
 
+def _share_failed_port_tests() -> None:
+    """Test a closed port once for all members; the voter sees none of these tests."""
+    test_port, failed = remote_client._test_port, {}
+
+    async def shared(address: str) -> str:
+        cause, until = failed.get(address, ("", 0.0))
+        if boot_time() > until and (cause := await test_port(address)):
+            failed[address] = cause, boot_time() + FAILED_TEST_SECONDS
+        return cause
+
+    remote_client._test_port = shared
+
+
 def _raise_priority() -> None:
     """Outweigh other programs, because this process stands for many machines.
 
@@ -238,8 +253,9 @@ def _raise_priority() -> None:
 
 if __name__ == "__main__":
     _raise_priority()
+    _share_failed_port_tests()
     _, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (_hard, _hard))
-    gc.set_threshold(20_000)
+    gc.set_threshold(500_000)
     _first, _count = int(sys.argv[2]), int(sys.argv[3])
     asyncio.run(_generate(parse_token(sys.argv[1]), range(_first, _first + _count)))

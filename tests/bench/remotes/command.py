@@ -9,6 +9,7 @@ import argparse
 import signal
 import sys
 import time
+from collections.abc import Collection
 from itertools import pairwise
 from statistics import median
 
@@ -82,9 +83,10 @@ def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:
         fleet.report_idle_voters()
         fleet.report_status_time()
     _power_cuts(fleet, repeats, alone)
-    _restart_voters(fleet)
     _upgrade(fleet)
-    _vanish(fleet, vanishing, {generator.member_name(each) for each in range(gone)})
+    names: set[str] = {generator.member_name(each) for each in range(gone)}
+    _vanish(fleet, vanishing, names)
+    _restart_voters(fleet, names)
 
 
 def _generate(fleet: FleetLab, host: Host, numbers: range) -> None:
@@ -124,20 +126,19 @@ def _power_cuts(
     return medians
 
 
-def _restart_voters(fleet: FleetLab) -> None:
+def _restart_voters(fleet: FleetLab, gone: set[str]) -> None:
     """Kill the daemons of all voters, and start them again at once."""
     cluster, began = fleet.testbed.cluster, wall_now()
     for node in cluster.lab.nodes:
         node.send_signal(signal.SIGKILL, DAEMON)
     cluster.start_all()
-    fleet.wait("heartbeats from every member", lambda _: _hears_all(fleet))
+    fleet.wait("heartbeats from every member", lambda _: _hears_all(fleet, gone))
     took = wall_now() - began
     time.sleep(REMOTE.lease)
     say(
         f"  all voters restart: they hear all members after {took:.0f} s;"
-        f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
+        f" {_false_losses(fleet, began, gone)}; {fleet.worst_stall(began)}"
     )
-    fleet.wait_for_instances(len(fleet.remotes()))
 
 
 def _upgrade(fleet: FleetLab) -> None:
@@ -152,10 +153,10 @@ def _upgrade(fleet: FleetLab) -> None:
     )
 
 
-def _hears_all(fleet: FleetLab) -> bool:
+def _hears_all(fleet: FleetLab, gone: Collection[str] = ()) -> bool:
     cluster = fleet.testbed.cluster
     seen = (cluster.status_of(voter)["nodes"] for voter in cluster.lab.nodes)
-    return all(each["reachable"] for nodes in seen for each in nodes)
+    return all(e["reachable"] or e["name"] in gone for nodes in seen for e in nodes)
 
 
 def _vanish(fleet: FleetLab, host: Host, names: set[str]) -> None:

@@ -132,11 +132,10 @@ def _restart_voters(fleet: FleetLab, gone: set[str]) -> None:
     for node in cluster.lab.nodes:
         node.send_signal(signal.SIGKILL, DAEMON)
     cluster.start_all()
+    time.sleep(2 * REMOTE.lease)
     fleet.wait("heartbeats from every member", lambda _: _hears_all(fleet, gone))
-    took = wall_now() - began
-    time.sleep(REMOTE.lease)
     say(
-        f"  all voters restart: they hear all members after {took:.0f} s;"
+        f"  all voters restart:"
         f" {_false_losses(fleet, began, gone)}; {fleet.worst_stall(began)}"
     )
 

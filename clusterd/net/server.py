@@ -81,7 +81,7 @@ class PeerHandlers:
     remotes: RemoteStreams | None = None
 
 
-class _AnyMethod(grpc.GenericRpcHandler):
+class _AnyMethod(grpc.GenericRpcHandler):  # type: ignore[type-arg]  # Stubs only.
     """Serves the calls that no other handler has taken."""
 
     def __init__(

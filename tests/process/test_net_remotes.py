@@ -308,6 +308,28 @@ def test_block_ends_by_itself(monkeypatch):
     run(scenario)
 
 
+def test_member_backs_off_after_a_handshake_that_timed_out(monkeypatch):
+    monkeypatch.setattr(remote_client, "ATTACH_TIMEOUT", 0.2)
+    monkeypatch.setattr(remote_client, "OVERLOAD_BACK_OFF_MAX", 3600.0)
+
+    async def scenario():
+        accepted, remote = [], Remote()
+        silent = await asyncio.start_server(
+            lambda _, writer: accepted.append(writer), "127.0.0.1", 0
+        )
+        async with remote.dialling(f"127.0.0.1:{silent.sockets[0].getsockname()[1]}"):
+            while not remote.notes:  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+            await asyncio.sleep(1.0)
+        silent.close()
+        for each in accepted:
+            each.close()
+
+        assert len(accepted) <= 2  # The test of the port, and the handshake.
+
+    run(scenario)
+
+
 def test_stream_needs_a_remote_certificate_for_the_name_in_the_handshake():
     async def scenario():
         voter = Voter()

@@ -287,3 +287,26 @@ def test_renewals_move_forward_to_a_wall_clock_slot_and_stay_there(wall: float) 
     assert [wall + each for each in times[1:]] == pytest.approx(
         [1002.0, 1004.0, 1006.0], abs=1e-6
     )
+
+
+@pytest.mark.parametrize(("answering", "is_early"), [((N1,), True), ((N1, N2), False)])
+def test_new_stream_causes_a_renewal_only_without_a_majority(answering, is_early):
+    identity = Identity(name=R1, raft_id=9, instance="a", version="0.3.0")
+    links = VoterLinks(identity, REMOTE.heartbeat, 0.0)
+    links.boot = "boot"
+    links.set_view({N1: 1, N2: 2, N3: 3}, 0, 0.0)
+    renew = links.tick(0.0)
+    for raft_id, voter in enumerate(answering, start=1):
+        ack = RenewAck(
+            sender=voter,
+            raft_id=raft_id,
+            session=renew.session,
+            sequence=renew.sequence,
+            sent_at=renew.sent_at,
+            granted=False,
+        )
+        assert links.receive(voter, ack, 0.1)
+
+    links.on_link_changed(N3, 1.0, is_up=True)
+
+    assert (links.tick(1.0) is not None) is is_early

@@ -258,8 +258,14 @@ def _compare_outcome(
         found[name, "promote 0"] += history.instance in host.promoted
         for each in history.recurring.values():
             found[name, f"monitor {round(each.interval * 1000)}"] += 1
+    # Pacemaker drops an instance that it has assigned to a node without a partner. A
+    # running cluster starts it beside a partner, if one is free (TRP-20).
+    live = decide(replace(reference.world.cib, is_live=True), reference.world.now)
+    relocated = {clone for clone, _ in live.world.without_partner}
     for key in sorted({*wanted, *found}):
         if key[0] in leaves and wanted[key] != found[key]:
+            if found[key] > wanted[key] and leaves[key[0]].top.id in relocated:
+                continue
             yield f"outcome: {key[0]}: {found[key]} x {key[1]}, not {wanted[key]}"
 
 

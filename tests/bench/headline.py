@@ -15,7 +15,7 @@ BESIDE_RELEASE = (
     "idle",
     "load-balancer change",
 )
-ALONE = ("load-balancer planned-work", "load-balancer throughput -n 7")
+ALONE = ("load-balancer planned-work", "load-balancer throughput -n 21")
 
 
 def main() -> None:

@@ -111,7 +111,7 @@ ACTIONS = {
         command="maintenance on",
         done="Maintenance has begun.",
         effect="Until maintenance ends, its resources are not monitored, started or"
-        " stopped, and they do not fail over.",
+        " stopped.",
         optional=("resource", "node"),
         fixed={"on": True},
     ),

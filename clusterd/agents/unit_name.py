@@ -5,6 +5,9 @@ import re
 SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target")
 """Unit types that can be resources; any other name is taken as a service."""
 
+UNIT_PROGRAM = "clusterd.runner.unit"
+"""Module that carries out actions on systemd units, as an init script would."""
+
 _ALLOWED = re.compile(r"[A-Za-z0-9:_.\\@-]{1,255}")
 
 _INSTANCE = "clusterd"

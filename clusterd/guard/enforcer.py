@@ -25,7 +25,7 @@ from clusterd.host.guard_protocol import (
     StatusRequest,
     has_same_resources,
 )
-from clusterd.model.protection import GuardRule
+from clusterd.model.guard_rule import GuardRule
 
 _NAMES_MAX = 20
 """Resource names in one event."""

@@ -9,7 +9,7 @@ from clusterd.host.guard_protocol import encode, stops_object
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.stop_records import StopRecords
-from clusterd.model.protection import StopStep
+from clusterd.model.guard_rule import StopStep
 
 
 class LocalHost:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from clusterd.model.protection import GuardRule, StopStep
+from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.safety.timing import BOUNDS
 
 POLL_INTERVAL = 0.02

@@ -12,13 +12,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from clusterd.agents import fence, lsb
+from clusterd.agents.unit_name import UNIT_PROGRAM
 from clusterd.host.package_data import PACKAGE_DATA
 from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import find_unit, is_systemd_running, unit_of_script
 from clusterd.model.agent import AgentName, Standard
-
-UNIT_PROGRAM = "clusterd.runner.unit"
-"""Module that carries out actions on systemd units, as an init script would."""
 
 BUILTIN_AGENT_DIRECTORY = PACKAGE_DATA.agents
 """The directory in which clusterd installs its own agents."""

@@ -35,9 +35,9 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
+from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
-from clusterd.model.protection import GuardRule, StopStep
 from clusterd.safety.supervision import Hang, HangLimits, guard_limits
 
 CONNECT_INTERVAL = 0.05

@@ -30,7 +30,7 @@ from enum import Enum
 from pathlib import Path
 from typing import TypeAlias
 
-from clusterd.model.protection import StopStep
+from clusterd.model.guard_rule import StopStep
 from clusterd.netlink.addresses import Address, canonical, split_key
 
 MAX_DATAGRAM_BYTES = 60_000

@@ -23,8 +23,7 @@ from dataclasses import asdict, dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from clusterd.agents.unit_name import full_name, template
-from clusterd.host.agent_files import UNIT_PROGRAM
+from clusterd.agents.unit_name import UNIT_PROGRAM, full_name, template
 from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
 from clusterd.host.unit_files import drop_in_directory, real_name
 

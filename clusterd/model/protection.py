@@ -8,7 +8,7 @@ coordinator wait less.
 """
 
 from dataclasses import dataclass
-from enum import Enum, StrEnum
+from enum import Enum
 
 from clusterd.model.resource import Release
 
@@ -44,35 +44,3 @@ class Protection:
     stop_wait: float = 0.0
     """Seconds that the coordinator allows for that; at least `stop_within`."""
     suspension: Suspension = Suspension.NONE
-
-
-class GuardRule(StrEnum):
-    """What the guard does with an instance when the lease ends.
-
-    Under every rule but SUSPENDED the agent's `stop` runs as well.
-    """
-
-    KERNEL = "kernel"
-    """Remove the resource's address."""
-    PROCESS = "process"
-    """Kill the resource immediately."""
-    STOP = "stop"
-    """Kill it after its stop timeout. After a failed stop, let the watchdog fire."""
-    FENCE = "fence"
-    """Stop feeding the watchdog."""
-    UNKNOWN = "unknown"
-    """Satisfy every class: kill it, and leave the watchdog unfed until it stops."""
-    SUSPENDED = "suspended"
-    """Nothing: it is in maintenance."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class StopStep:
-    """When and how long a node stops one resource after losing its lease (seconds)."""
-
-    level: int = 0
-    """It stops after the resources of lower levels; those include its dependents."""
-    stop_timeout: float = 20.0
-    demote_timeout: float = 0.0
-    within: float = 20.0
-    """Its own timeouts plus the longest chain of those of its dependents."""

@@ -15,10 +15,10 @@ from typing import TypeAlias
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Order, OrderKind, SetOrder
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName
-from clusterd.model.protection import StopStep
 from clusterd.model.resource import Clone, Group, Primitive, Resource, primitives_of
 
 StopPlan: TypeAlias = Mapping[ResourceName, StopStep]

@@ -10,9 +10,9 @@ from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.membership.machine import Outgoing
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
-from clusterd.model.protection import StopStep
 from clusterd.model.proxy import ProxySpec
 from clusterd.model.status import Operation
 from clusterd.node.remote.messages import ToRemote, ToVoter

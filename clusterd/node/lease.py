@@ -4,9 +4,10 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.membership.renewals import Renewals
+from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, MemberState, machine_boot_id
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
-from clusterd.model.protection import GuardRule, Protection, StopStep
+from clusterd.model.protection import Protection
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan

@@ -25,7 +25,7 @@ from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.stop_records import StopRecord, StopRecords
-from clusterd.model.protection import StopStep
+from clusterd.model.guard_rule import StopStep
 from clusterd.runner.loop import Loop
 from clusterd.runner.orphans import kill_orphans
 from clusterd.runner.runs import RunManager

@@ -27,7 +27,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import NoReturn
 
-from clusterd.host.agent_files import UNIT_PROGRAM
+from clusterd.agents.unit_name import UNIT_PROGRAM
 from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.runner import unit

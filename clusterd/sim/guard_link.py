@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from typing import cast
 
 from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import WatchdogCaveat
-from clusterd.model.protection import StopStep
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
 from clusterd.node.machine import NodeMachine

@@ -7,7 +7,7 @@ from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.release import Unreleased
 from clusterd.guard.state_file import GuardState
 from clusterd.host.guard_protocol import Hold, Lease
-from clusterd.model.protection import GuardRule
+from clusterd.model.guard_rule import GuardRule
 from clusterd.sim.addresses import PERMANENT, SimulatedAddressHolder
 from clusterd.sim.teardown import SimulatedHost
 

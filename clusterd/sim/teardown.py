@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.names import InstanceName, ResourceName, history_name
-from clusterd.model.protection import StopStep
 from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.host import Host
 

@@ -10,9 +10,10 @@ decide how long a failover waits. Sharing them keeps both sides in agreement.
 from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import is_unleased, release_in_force
 from clusterd.model.fence_hosts import may_target
+from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.protection import GuardRule, Protection, StopStep, Suspension
+from clusterd.model.protection import Protection, Suspension
 from clusterd.model.remote_placement import resources_on
 from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory

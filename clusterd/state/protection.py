@@ -11,9 +11,10 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import activating_operation, release_setting
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
-from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, OperationResult, Outcome

@@ -9,9 +9,10 @@ from clusterd.model.exclusive import (
     lease_loss_policies,
     release_setting,
 )
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import Member, MemberState, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import slowest_related, stop_plan

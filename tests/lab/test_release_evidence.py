@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.agent_files import UNIT_PROGRAM
+from clusterd.agents.unit_name import UNIT_PROGRAM
 from clusterd.host.runner_protocol import Exited, Run
 from tests.agents.image import IMAGE, LIMITS
 from tests.lab.container_store import store_setup_script

@@ -6,7 +6,7 @@ import pytest
 
 from clusterd.guard.release import POLL_INTERVAL, STOP_RETRY_INTERVAL, TEARDOWN_MARGIN
 from clusterd.host.guard_protocol import Lease
-from clusterd.model.protection import StopStep
+from clusterd.model.guard_rule import StopStep
 from clusterd.netlink.route import FOREVER
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 

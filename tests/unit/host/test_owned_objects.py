@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.agent_files import UNIT_PROGRAM
+from clusterd.agents.unit_name import UNIT_PROGRAM
 from clusterd.host.owned_objects import OwnedObjects
 
 UNIT = ("python3", "-m", UNIT_PROGRAM, "cinder-volume", "start")

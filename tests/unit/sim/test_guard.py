@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.model.protection import StopStep
+from clusterd.model.guard_rule import StopStep
 from clusterd.model.resource import Release
 from clusterd.safety.timing import BOUNDS
 from clusterd.sim.agents import Behavior

@@ -61,6 +61,9 @@ STAGGER_STEP = 0.01
 STAGGER_MAX = 8.0
 """A member that still reaches a majority waits one step longer per member ID, modulo
 this many seconds. A voter that returns then gets about 100 handshakes per second."""
+OUTAGE_STAGGER_FACTOR = 4
+"""It waits this many times longer if it had lost its majority: other members probably
+did too, and need the voters' CPU to regain theirs."""
 QUIET_HEARTBEATS = 1.25
 """Without a frame for this long a ping is sent; after as long again, it redials."""
 
@@ -117,8 +120,10 @@ class _VoterLink:
         self._received_at = 0.0
         self._last_error = ""
         self._failures = 0
-        self.is_opening_first = False
-        """A handshake is in progress that began without a stream to any voter."""
+        self.is_opening_for_majority = False
+        """A handshake is in progress that began without streams to a majority."""
+        self.has_lost_majority = False
+        """The member has been without a majority since this link was last connected."""
         self.calls: StreamCalls | None = None
         """None while there is no stream."""
 
@@ -157,18 +162,24 @@ class _VoterLink:
                 longest = OVERLOAD_BACK_OFF_MAX
             await asyncio.sleep(_JITTER.uniform(longest / 10, longest))
 
+    def _has_majority(self, *, counts_opening: bool = False) -> bool:
+        links = self._links.values()
+        return len(links) < 2 * sum(
+            each.calls is not None or (counts_opening and each.is_opening_for_majority)
+            for each in links
+        )
+
     async def _await_turn(self) -> None:
         """Let the streams that leases depend on go first, also other members'."""
         left = self._local.raft_id * STAGGER_STEP % STAGGER_MAX
-        while left > 0:
-            links = self._links.values()
-            connected = sum(each.calls is not None for each in links)
-            opening = sum(each.is_opening_first for each in links)
-            if 2 * (connected + opening) <= len(links):
-                return
-            await asyncio.sleep(BACK_OFF_STEP if opening else min(left, BACK_OFF_STEP))
-            if not opening:
+        if self.has_lost_majority:
+            left *= OUTAGE_STAGGER_FACTOR
+        while left > 0 and self._has_majority(counts_opening=True):
+            if self._has_majority():
+                await asyncio.sleep(min(left, BACK_OFF_STEP))
                 left -= BACK_OFF_STEP
+            else:
+                await asyncio.sleep(BACK_OFF_STEP)
 
     async def _attempt(self) -> bool:
         """Connect, run the stream until it is lost, and log the cause.
@@ -184,7 +195,7 @@ class _VoterLink:
             await self._await_turn()
         clock = asyncio.get_running_loop()
         began, received_at = clock.time(), self._received_at
-        self.is_opening_first = all(e.calls is None for e in self._links.values())
+        self.is_opening_for_majority = not self._has_majority()
         try:
             await self._run_stream(address)
         except grpc.aio.AioRpcError as error:
@@ -194,7 +205,7 @@ class _VoterLink:
             level = Level.ERROR if is_refusal(error) else level
         except (TimeoutError, WireError, _StreamLostError, *_CALL_ENDED) as error:
             cause = f"{address}: {str(error) or 'no response'}"
-        self.is_opening_first = False
+        self.is_opening_for_majority = False
         self._report(cause, level)
         has_connected = self._received_at != received_at
         return not has_connected and clock.time() - began > ATTACH_TIMEOUT / 2
@@ -235,6 +246,9 @@ class _VoterLink:
                 calls.close()
                 self.calls = None
                 self._queue.clear()
+                if not self._has_majority():
+                    for each in self._links.values():
+                        each.has_lost_majority |= each.calls is None
                 self._handlers.on_connection(self._voter, False)  # noqa: FBT003
 
     async def _handshake(self, call: Stream) -> None:
@@ -246,7 +260,7 @@ class _VoterLink:
 
     def _set_connected(self, calls: StreamCalls) -> None:
         self.calls, self._last_error, self._failures = calls, "", 0
-        self.is_opening_first = False
+        self.is_opening_for_majority = self.has_lost_majority = False
         self._received_at = asyncio.get_running_loop().time()
         text = f"connected to `{self._voter}` at {self._current}"
         self._log("peer-connected", Level.INFO, text)

@@ -32,6 +32,8 @@ from clusterd.wire.v1.remotes_pb2 import RemoteFrame
 from tests.process.net_cluster import (
     CA,
     N1,
+    N2,
+    N3,
     NOW,
     OTHER_CA,
     CuttableProxy,
@@ -66,7 +68,7 @@ def remote_credentials(name):
 class Voter(Endpoint):
     """An endpoint that serves remote members and records their messages."""
 
-    def __init__(self):
+    def __init__(self, name=N1, port=0):
         self.standing, self.messages, self.secrets = Standing.MEMBER, [], {}
         handlers = RemoteHandlers(
             standing=lambda *_: self.standing,
@@ -74,7 +76,7 @@ class Voter(Endpoint):
             on_request=self.answer,
             read_secret=self.secrets.get,
         )
-        super().__init__(N1, remotes=handlers)
+        super().__init__(name, port=port, remotes=handlers)
         self.remotes = self.network.remotes
 
 
@@ -326,6 +328,47 @@ def test_member_backs_off_after_a_handshake_that_timed_out(monkeypatch):
             each.close()
 
         assert len(accepted) <= 2  # The test of the port, and the handshake.
+
+    run(scenario)
+
+
+def test_after_an_outage_member_connects_to_a_majority_first(monkeypatch):
+    monkeypatch.setattr(remote_client, "OUTAGE_STAGGER_FACTOR", 100_000)
+    monkeypatch.setattr(remote_client, "BACK_OFF_STEP", 0.05)
+
+    async def scenario():
+        remote, before = Remote(), [Voter(name) for name in (N1, N2, N3)]
+        client, until = remote.client, before[0].until
+        async with running(*before):
+            after = {e.name: Voter(e.name, e.network.port) for e in before}
+            client.set_voters({each.name: each.address for each in before})
+            await until(lambda: len(client.connected) == 3)
+        await until(lambda: not client.connected)
+
+        async with running(*after.values()):
+            await until(lambda: len(client.connected) >= 2)
+            await asyncio.sleep(0.5)
+            lost, kept = client.connected
+            (spare,) = after.keys() - {lost, kept}
+
+            await after[lost].network.stop()
+            await until(lambda: set(client.connected) == {kept, spare})
+            await client.stop()
+
+    run(scenario)
+
+
+def test_member_may_have_only_two_unfinished_handshakes():
+    async def scenario():
+        voter = Voter()
+        async with running(voter):
+            silent = [asyncio.create_task(refusal(voter, [])) for _ in range(3)]
+            done, waiting = await asyncio.wait(silent, return_when="FIRST_COMPLETED")
+
+            assert ["unfinished handshakes" in e.result() for e in done] == [True]
+            for each in waiting:
+                each.cancel()
+            await asyncio.wait(waiting)
 
     run(scenario)
 

@@ -15,7 +15,11 @@ BESIDE_RELEASE = (
     "idle",
     "load-balancer change",
 )
-ALONE = ("load-balancer planned-work", "load-balancer throughput -n 21")
+ALONE = (
+    "failover --only fastest fast-fencing -n 3",
+    "policy --sizes 3x30,8x200,16x1000,32x3000 --limit 30",
+    "load-balancer planned-work",
+)
 
 
 def main() -> None:

@@ -554,6 +554,7 @@ class NodeMachine:
         effects.extend(self._run_balancers())
         self._driver.reconcile_voters()
         self._driver.retry_snapshots(self._now)
+        effects.extend(self._driver.compact_if_idle(self._now))
         if self._coordinator.is_in_charge:
             wanted = self._coordinator.tick(self._context())
             effects.extend(self._route_coordinator_effects(wanted))

@@ -134,6 +134,10 @@ SNAPSHOT_BYTES_PER_SECOND = 1_000_000
 """The slowest expected transfer and decoding, which extend that timeout."""
 SNAPSHOT_STEP_INTERVAL = 0.01
 """Seconds from one step of encoding or decoding a snapshot to the next."""
+IDLE_AFTER = 5.0
+"""Seconds without an applied entry after which the log may be compacted early."""
+IDLE_SNAPSHOT_DIVISOR = 10
+"""That needs only `snapshot_every` divided by this many entries."""
 MAX_PROMOTION_LAG = 100
 """A learner within this many entries of the commit index becomes a voter."""
 
@@ -182,6 +186,7 @@ class RaftDriver:
         self._snapshot_bytes = len(restored.snapshot.data) if restored.snapshot else 0
         self._encoding: Conversion[bytes] | None = None
         """The state at `_snapshot_at`, until the log is compacted to it."""
+        self._idle_index, self._idle_since = -1, 0.0
         self._durable_write_id = 0
         self._has_stepped = False
         self._snapshots: dict[int, float] = {}
@@ -505,6 +510,22 @@ class RaftDriver:
         grown = self._state_machine.state.index - self._snapshot_at
         is_wanted = ready.wants_snapshot or grown >= self._settings.snapshot_every
         return is_wanted and self._encoding is None
+
+    def compact_if_idle(self, now: float) -> list[Effect]:
+        """Take a snapshot after a burst of changes, so that a restart replays little.
+
+        With many remote members, replaying `snapshot_every` entries takes seconds of
+        the time in which a restarted voter must renew their leases.
+        """
+        index = self._state_machine.state.index
+        if index != self._idle_index:
+            self._idle_index, self._idle_since = index, now
+        enough = self._settings.snapshot_every / IDLE_SNAPSHOT_DIVISOR
+        is_idle = now - self._idle_since >= IDLE_AFTER and self._encoding is None
+        if not is_idle or index - self._snapshot_at < enough:
+            return []
+        self._start_snapshot()
+        return self._compact()
 
     def _start_snapshot(self) -> None:
         index = self._state_machine.state.index

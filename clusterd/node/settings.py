@@ -14,8 +14,8 @@ class NodeSettings:
     `instance` is unique to each daemon start. `seeds` maps Raft IDs to the names and
     addresses of the members to contact after joining, until the log lists them. A
     witness (`is_witness`) only votes. The log is compacted every `snapshot_every`
-    applied entries, keeping the last `tail_kept` so that slightly lagging followers
-    need no snapshot. `append_bytes` limits the entries in one message.
+    applied entries, or sooner when idle. The last `tail_kept` stay, so that slightly
+    lagging followers need no snapshot. `append_bytes` limits the entries in a message.
     """
 
     name: NodeName

@@ -17,6 +17,7 @@ from clusterd.node.inputs import (
     ReleaseRequested,
 )
 from clusterd.node.proposer import RETRY_INTERVAL
+from clusterd.node.raft_driver import IDLE_AFTER
 from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FAST
@@ -348,6 +349,19 @@ def test_release_request_ends_the_lease_at_once() -> None:
         )
     ]
     assert all(e.until < world.now for e in leases if e.session == session)
+
+
+def test_idle_node_compacts_a_burst_of_entries_but_not_a_few() -> None:
+    world = three()
+
+    def to_replay(changes):
+        for number in range(changes):
+            world.request(N1, replace(TOKEN, digest=f"{changes}/{number}"))
+        world.run(2 * IDLE_AFTER)
+        return [len(e.disk.restored().entries) for e in world.computers.values()]
+
+    assert min(to_replay(10)) >= 10
+    assert to_replay(100) == [0, 0, 0]
 
 
 def test_write_failure_stops_the_daemon_without_restart() -> None:

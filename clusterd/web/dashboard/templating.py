@@ -11,6 +11,7 @@ from markupsafe import Markup
 from clusterd.analysis import explanation_text, status_text
 from clusterd.analysis.durations import format_seconds, format_span
 from clusterd.model.score import score_text
+from clusterd.state.documents import IncidentDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.views.protection_text import summaries
 from clusterd.web.dashboard.graph import relation_words
@@ -21,9 +22,11 @@ _TONES = {
         "good": "ok started online serving up unpromoted added joined node-online",
         "lead": "promoted",
         "busy": "starting stopping pending recovering decided",
-        "warn": "degraded warning partial unknown changed rollout-halted",
+        "warn": "degraded warning partial unknown changed rollout-halted rejected"
+        " fencing fenced proxy-outdated",
         "held": "standby maintenance unmanaged drain drained",
-        "bad": "failed blocked lost offline unreachable down error removed node-lost",
+        "bad": "failed blocked lost offline unreachable down error removed node-lost"
+        " fencing-failed",
         "ban": "banned",
     }.items()
     for word in words.split()
@@ -35,6 +38,16 @@ _COMMAND = re.compile(r"((?:clusterctl|journalctl|systemctl) .*?)(?=[;`]|, |$)")
 def tone(state: str) -> str:
     """Return the CSS class and icon of a state."""
     return _TONES.get(state.lower(), "idle")
+
+
+def incident_tone(incident: IncidentDocument) -> str:
+    """Return the tone of an incident's worst event; `busy` for an operator's change."""
+    tones = {tone(each["kind"]) for each in incident["entries"]}
+    if "bad" in tones:
+        return "bad"
+    if incident["author"]:
+        return "busy"
+    return next((each for each in ("warn", "good") if each in tones), "idle")
 
 
 def url(*segments: object, **query: object) -> str:
@@ -74,6 +87,7 @@ _environment.globals.update(
 )
 _environment.filters.update(
     tone=tone,
+    incident_tone=incident_tone,
     utc=_utc,
     span=format_span,
     seconds=format_seconds,

@@ -11,6 +11,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
 from clusterd.state.command import Evict, SetHold
+from clusterd.state.history import entry
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
@@ -337,3 +338,25 @@ def test_wrong_addresses_get_a_page_with_navigation(tmp_path):
             assert page.xpath("//a[@href='/incidents']")
             assert "There is no" in text(page)
             assert "E-USAGE" not in text(page)
+
+
+@pytest.mark.parametrize(
+    ("kind", "tone"),
+    [
+        ("fencing-failed", "bad"),
+        ("fencing", "warn"),
+        ("rollout-halted", "warn"),
+        ("decided", "idle"),
+        ("node-online", "good"),
+    ],
+)
+def test_incident_is_green_only_if_it_is_a_success(tmp_path, kind, tone):
+    backend = scenes.healthy()
+    state = backend.replicated
+    event = replace(entry(kind, "the event", backend.wall), index=state.index)
+    backend.replicated = replace(state, history=(*state.history, event))
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(Role.READ), "/incidents?q=the+event")
+
+    assert page.xpath("//ol[@class='timeline']/li/@class") == [tone]

@@ -360,3 +360,15 @@ def test_incident_is_green_only_if_it_is_a_success(tmp_path, kind, tone):
         page = load(site.client(Role.READ), "/incidents?q=the+event")
 
     assert page.xpath("//ol[@class='timeline']/li/@class") == [tone]
+
+
+def test_cluster_in_maintenance_is_not_called_healthy(tmp_path):
+    backend = scenes.healthy()
+    backend.commit(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE, author="alice")))
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(), "/")
+
+    assert "The cluster is in maintenance Resources are not" in text(page, "health")
+    assert "End maintenance" in text(page, "health")
+    assert "6 of 6 unmanaged" in text(page, "resource-counts")

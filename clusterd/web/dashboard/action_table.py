@@ -31,6 +31,8 @@ class Action:
     """If not empty, a warning; the operator must then type the subject's name."""
     can_interrupt: bool = False
     """Whether the plan also shows the interruptions, as `clusterctl` does."""
+    needs_managed_resource: bool = False
+    """Whether it has no effect yet on a resource that is unmanaged."""
     is_for_two_node_takeover: bool = False
     """Whether it is offered without quorum in a cluster of two voters."""
 
@@ -54,6 +56,7 @@ ACTIONS = {
         done="The start was accepted.",
         required=("resource",),
         fixed={"stopped": False},
+        needs_managed_resource=True,
         can_interrupt=True,
     ),
     "stop": Action(
@@ -64,6 +67,7 @@ ACTIONS = {
         done="The stop was accepted.",
         required=("resource",),
         fixed={"stopped": True},
+        needs_managed_resource=True,
         can_interrupt=True,
     ),
     "restart": Action(
@@ -72,6 +76,7 @@ ACTIONS = {
         button="Restart",
         command="resource restart {resource}",
         done="The restart was accepted.",
+        needs_managed_resource=True,
         required=("resource",),
         optional=("node",),
         can_interrupt=True,
@@ -121,6 +126,8 @@ ACTIONS = {
         button="End maintenance",
         command="maintenance off",
         done="Maintenance has ended.",
+        effect="Monitoring resumes. A resource that has failed meanwhile will be"
+        " recovered, which this plan cannot show.",
         optional=("resource", "node"),
         fixed={"on": False},
         can_interrupt=True,
@@ -141,7 +148,7 @@ ACTIONS = {
         button="Fence",
         command="node fence {node}",
         done="Fencing was requested.",
-        effect="The resources of {node} will start on other nodes once it is fenced.",
+        effect="Once {node} is fenced, its resources may start on other nodes.",
         required=("node",),
         danger="{node} will be powered off or reset at once, without a clean stop.",
         can_interrupt=True,

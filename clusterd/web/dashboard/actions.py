@@ -24,6 +24,7 @@ from clusterd.web.analysis import analyze
 from clusterd.web.auth import Caller, Operator, read_form, with_role
 from clusterd.web.dashboard.action_table import ACTIONS, Action
 from clusterd.web.dashboard.live import Content, Viewer
+from clusterd.web.dashboard.matrix import names_in, walk
 from clusterd.web.dashboard.templating import url
 from clusterd.web.errors import WebError, http_status
 
@@ -31,7 +32,10 @@ router = APIRouter(include_in_schema=False)
 
 TIMEOUT = 30.0
 """Seconds; a plan may have to wait for its turn in the planner."""
-_PLAN_CHANGED = "The plan is no longer the one that you confirmed; review it again."
+_PLAN_CHANGED = (
+    "The plan is no longer the one that you confirmed. It includes the cluster's own"
+    " steps, so it also changes as a failover or a retry proceeds. Review it again."
+)
 _WRONG_NAME = "The name that you typed is not the node's."
 
 
@@ -95,7 +99,7 @@ async def show_plan(viewer: Viewer, caller: Operator, name: str) -> Response:
     """Show what an action would do, with a form to confirm it."""
     wanted = _Request.parse(name, viewer.request.query_params)
     await with_role(wanted.action.role)(caller)
-    return await viewer.show_form(await _plan(caller, wanted))
+    return await viewer.show_form(await _plan(viewer, caller, wanted))
 
 
 @router.post("/actions/{name}")
@@ -106,14 +110,15 @@ async def confirm(viewer: Viewer, caller: Operator, name: str) -> Response:
     await with_role(wanted.action.role)(caller)
     method, message = wanted.action.method, form.get("message", "")
     if wanted.action.danger and form.get("name", "").strip() != wanted.subject[-1]:
-        return await viewer.show_form(await _plan(caller, wanted, message, _WRONG_NAME))
+        again = await _plan(viewer, caller, wanted, message, _WRONG_NAME)
+        return await viewer.show_form(again)
     params = {**wanted.params, "request_id": form.get("request_id") or None}
     origin = _origin(viewer, wanted)
     try:
         now: Any = await caller.call(method, {**params, "dry_run": True}, TIMEOUT)
         if now["would_change"]:  # Otherwise it is done, perhaps by a repeated POST.
             if _digest(now) != form.get("plan"):
-                changed = await _plan(caller, wanted, message, _PLAN_CHANGED)
+                changed = await _plan(viewer, caller, wanted, message, _PLAN_CHANGED)
                 return await viewer.show_form(changed)
             reason = {"message": message} if wanted.action.takes_message else {}
             await caller.call(method, {**params, **reason}, TIMEOUT)
@@ -133,8 +138,23 @@ def _origin(viewer: Viewer, wanted: _Request) -> str:
     return ""
 
 
+def _is_deferred(viewer: Viewer, wanted: _Request) -> bool:
+    """Tell whether the action must wait until its resource is managed again."""
+    status = viewer.feed.status
+    if status is None or not wanted.action.needs_managed_resource:
+        return False
+    return any(
+        each["state"] == "unmanaged" and wanted.fields["resource"] in names_in(each)
+        for each in walk(status["resources"])
+    )
+
+
 async def _plan(
-    caller: Caller, wanted: _Request, message: str = "", objection: str = ""
+    viewer: Viewer,
+    caller: Caller,
+    wanted: _Request,
+    message: str = "",
+    objection: str = "",
 ) -> Content:
     action = wanted.action
     params = {**wanted.params, "dry_run": True}
@@ -151,6 +171,7 @@ async def _plan(
         "wanted": wanted,
         "answer": answer,
         "outlook": outlook,
+        "is_deferred": _is_deferred(viewer, wanted),
         "digest": _digest(answer),
         "request_id": secrets.token_hex(12),
         "message": message,

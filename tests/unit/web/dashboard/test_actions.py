@@ -3,7 +3,10 @@
 import pytest
 from lxml import html
 
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
+from clusterd.state.command import SetHold
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.web_site import serve_site
 from tests.unit.web.dashboard.reading import await_text, load, text
@@ -177,7 +180,10 @@ def test_without_quorum_only_the_takeover_of_two_nodes_is_offered(tmp_path):
             "Confirm off…"
         ]
 
-        done = submit(admin, follow(admin, page, "Confirm off"), name="n2")
+        plan = follow(admin, page, "Confirm off")
+        assert "continues as the only voter" in text(plan)
+
+        done = submit(admin, plan, name="n2")
 
         assert done.status_code == 303
         assert site.backend.state().members[1].state.value == "offline"
@@ -253,3 +259,34 @@ def test_request_that_changes_nothing_has_no_button(browser, path, status, expec
 
     assert expected in text(page)
     assert not page.xpath("//main//button[not(@type)]")
+
+
+def test_plans_during_maintenance_say_what_is_deferred_or_unknown(site):
+    admin = site.browser()
+    deferred = "takes effect only when the cluster manages it again"
+    assert deferred not in text(load(admin, "/actions/restart?resource=vip"))
+
+    submit(admin, load(admin, "/actions/maintenance"))
+    await_text(admin, "/resources/vip", "heading", "Unmanaged")
+
+    for request in ("restart?resource=vip", "stop?resource=data"):
+        assert deferred in text(load(admin, f"/actions/{request}"))
+    assert "has failed meanwhile" in text(load(admin, "/actions/end-maintenance"))
+
+
+def test_failover_that_completes_before_the_confirmation_changes_the_plan(tmp_path):
+    backend = scenes.waiting_for_fencing()
+    backend.commit(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE, node=NodeName("n3"))))
+    with serve_site(backend, tmp_path) as site:
+        admin = site.browser()
+        plan = load(admin, "/actions/end-maintenance?node=n3")
+        assert "n2 is lost" in text(plan, "steps")
+        submit(admin, load(admin, "/actions/confirm-off?node=n2"), name="n2")
+        await_text(admin, "/resources/storage", "heading", "Started")
+
+        refused = submit(admin, plan)
+
+        assert refused.status_code == 409
+        assert "as a failover or a retry proceeds" in refused.text
+        assert submit(admin, html.fromstring(refused.text)).status_code == 303
+        assert site.backend.state().status.holds == ()

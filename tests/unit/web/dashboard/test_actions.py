@@ -175,7 +175,8 @@ def test_confirm_off_is_offered_for_a_lost_node_and_releases_it(tmp_path):
 def test_without_quorum_only_the_takeover_of_two_nodes_is_offered(tmp_path):
     with serve_site(scenes.alone_of_two(), tmp_path) as site:
         admin = site.browser()
-        page = load(admin, "/nodes/n2")
+        (link,) = load(admin, "/").xpath("//*[@id='no-quorum']//a/@href")
+        page = load(admin, link)
         assert page.xpath("//a[starts-with(@href, '/actions')]/text()") == [
             "Confirm off…"
         ]

@@ -9,6 +9,7 @@ from clusterd.config.loader import load
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.resource import Release
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import (
@@ -186,6 +187,19 @@ def failing(agent_output: str = "cannot bind :2049") -> FakeBackend:
     backend.settle()
     backend.proxies.down = {(each, "api/n1:5000") for each in ("n1", "n3")}
     backend.wall += 1
+    return backend
+
+
+def optimistic_release() -> FakeBackend:
+    """Return a cluster whose node finds that `data` needs more than its `release`."""
+
+    class Reporting(FakeBackend):
+        def _result(self, operation: Operation) -> OperationResult:
+            found = Release.FENCE if operation.instance == "data" else None
+            return replace(super()._result(operation), evidence=found)
+
+    backend = Reporting.with_nodes("n1", "n2", "n3", text="")
+    configure(backend, FIRST_TEXT, "alice", "")
     return backend
 
 

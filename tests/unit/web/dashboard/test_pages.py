@@ -376,3 +376,19 @@ def test_cluster_in_maintenance_is_not_called_healthy(tmp_path):
     assert "The cluster is in maintenance Resources are not" in text(page, "health")
     assert "End maintenance" in text(page, "health")
     assert "6 of 6 unmanaged" in text(page, "resource-counts")
+
+
+def test_resource_that_may_run_twice_is_shown_before_the_details(sites, tmp_path):
+    with serve_site(scenes.optimistic_release(), tmp_path) as site:
+        reader = site.client(Role.READ)
+        overview, page = load(reader, "/"), load(reader, "/resources/storage")
+        unaffected = load(reader, "/resources/vip")
+
+    assert "may run twice" in text(overview, "health")
+    for each, later in ((overview, "summary"), (page, "members")):
+        (note,) = each.xpath("//*[@id='protection']//li[@class='warn'][1]")
+        assert note.text_content().startswith("data: ")
+        assert "may run twice during a failover" in note.text_content()
+        assert note.xpath(f"following::*[@id='{later}']")
+    assert "may run twice" not in text(unaffected)
+    assert "may run twice" not in text(load(sites("healthy"), "/"))

@@ -389,6 +389,7 @@ def test_resource_that_may_run_twice_is_shown_before_the_details(sites, tmp_path
         (note,) = each.xpath("//*[@id='protection']//li[@class='warn'][1]")
         assert note.text_content().startswith("data: ")
         assert "may run twice during a failover" in note.text_content()
+        assert "release" in note.xpath(".//code/text()")
         assert note.xpath(f"following::*[@id='{later}']")
     assert "may run twice" not in text(unaffected)
     assert "may run twice" not in text(load(sites("healthy"), "/"))

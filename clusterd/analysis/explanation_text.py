@@ -108,7 +108,9 @@ def what_if_outcome(finding: WhatIf, *, is_one: bool) -> str:
         why = "" if finding.has_quorum else ": there would be no quorum"
         return f"→ it would not run anywhere{why}"
     if not finding.moves and finding.promoted is None:
-        return "→ no, it stays"
+        if finding.has_quorum:
+            return "→ no, it stays"
+        return "→ it stays, but there would be no quorum"
     ends = [
         f"{each.instance}: {' '.join(each.then) or 'stopped'}" for each in finding.moves
     ]
@@ -122,7 +124,8 @@ def what_if_outcome(finding: WhatIf, *, is_one: bool) -> str:
         about = "about" if finding.is_known else "at least"
         time = f" in {about} {format_seconds(finding.seconds)}"
     condition = ", if a retry succeeds" if finding.needs_retry else ""
-    return f"→ {', '.join(ends)}{time}{condition}"
+    quorum = "" if finding.has_quorum else ", and there would be no quorum"
+    return f"→ {', '.join(ends)}{time}{condition}{quorum}"
 
 
 def _sort_score(finding: NodeFinding) -> int:

@@ -58,7 +58,9 @@ def _later_steps(transition: Transition) -> Iterator[Summary]:
 def summary_line(summary: Summary) -> str:
     """Return `move vip n1 → n2: n1 is in standby`."""
     ends = [str(each) for each in (summary.source, summary.target) if each]
-    if summary.verb in _MOVING and len(ends) == 2 and ends[0] != ends[1]:
+    if summary.verb is Verb.FENCE:
+        where = ""  # The subject is the node.
+    elif summary.verb in _MOVING and len(ends) == 2 and ends[0] != ends[1]:
         where = f" {ends[0]} → {ends[1]}"
     else:
         where = f" on {ends[-1]}" if ends else ""

@@ -86,6 +86,7 @@ def options(state: ClusterState) -> tuple[Block, ...]:
         ("no-quorum-policy", _WITHOUT_QUORUM[properties.no_quorum_policy].value),
         ("symmetric-cluster", boolean(properties.symmetric)),
         ("stonith-enabled", "true"),
+        ("stonith-action", properties.default_fence_action.value),
         ("have-watchdog", "true"),
         ("maintenance-mode", boolean(held)),
         ("stop-all-resources", boolean(properties.stop_all)),

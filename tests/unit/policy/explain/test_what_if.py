@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.analysis.explanation_text import what_if_outcome
 from clusterd.model.cluster import ClusterState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
@@ -12,7 +13,7 @@ from clusterd.policy.explain.durations import durations_of_state
 from clusterd.policy.explain.hypothetical import Votes, apply_events, votes_of
 from clusterd.policy.explain.live_describer import LiveDescriber
 from clusterd.policy.explain.what_if import HypotheticalDecision, WhatIf, WhatIfAnalysis
-from tests.unit.policy.cluster import cluster, location, primitive
+from tests.unit.policy.cluster import clone, cluster, location, primitive
 from tests.unit.policy.explain.scene import decided
 
 
@@ -71,6 +72,16 @@ def test_resource_does_not_move_without_quorum() -> None:
     lost = next(each for each in found if each.node == home)
     assert lost.moves == ()
     assert lost.seconds is None
+
+
+def test_outcome_says_that_a_clone_would_run_on_without_quorum() -> None:
+    live = cluster(["n1", "n2"], [clone("vip", primitive("page"))]).settle()
+
+    outcomes = [what_if_outcome(e, is_one=False) for e in _what_ifs(live.state())]
+
+    assert [each.endswith("there would be no quorum") for each in outcomes] == [
+        True
+    ] * 2
 
 
 def test_quorum_follows_node_events_unless_set_explicitly() -> None:

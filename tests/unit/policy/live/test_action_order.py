@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.api.plan_view import plan_lines
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import NoQuorumPolicy, Properties
 from clusterd.model.constraint import OrderKind
@@ -11,6 +12,9 @@ from clusterd.model.resource import Meta, Role
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.model.transition import ActionKind, Verb
+from clusterd.policy.decide import decide
+from clusterd.policy.live.cib import to_cib
+from clusterd.policy.output.summary_line import texts
 from clusterd.policy.plan import plan
 from tests.unit.policy.cluster import (
     Cluster,
@@ -113,6 +117,19 @@ def test_lost_node_is_fenced_even_if_no_action_waits() -> None:
     live.members["n2"] = MemberState.LOST
 
     assert lines(plan(live.state())) == ["fence n2"]
+
+
+def test_plan_and_simulation_name_the_fenced_node_and_the_configured_action() -> None:
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    live.members["n2"] = MemberState.LOST
+    state = live.state()
+    off = replace(state.configuration, properties=Properties(fencing_action="off"))
+
+    shown, *_ = plan_lines(plan(state))
+    simulated, *_ = texts(decide(to_cib(replace(state, configuration=off)), 0).summary)
+
+    assert shown.startswith("fence n2: ")
+    assert simulated.startswith("Fence (off) n2")
 
 
 def test_lost_node_with_only_unmanaged_resources_is_fenced() -> None:

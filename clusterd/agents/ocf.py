@@ -54,6 +54,8 @@ def environment(
     if operation.operation == "meta-data":
         # Metadata must not depend on parameters; agents only look for the node.
         return variables | _meta({"on_node": node})
+    if operation.operation in ("demote", "stop"):
+        variables["CLUSTERD_STOPPING"] = "1"  # For `crm_resource`.
     variables |= _parameters(operation.params)
     return variables | _meta(_meta_values(operation, node))
 

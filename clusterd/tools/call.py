@@ -33,6 +33,8 @@ class Call:
         self.agent = environment.get("OCF_RESOURCE_INSTANCE", "").partition(":")[0]
         self.is_teardown = "CLUSTERD_TEARDOWN" in environment
         """The agent is stopping its resource because the node lost its lease."""
+        self.is_stopping = self.is_teardown or "CLUSTERD_STOPPING" in environment
+        """The agent is stopping or demoting its resource, for whatever reason."""
         timeout = TEARDOWN_TIMEOUT if self.is_teardown else REQUEST_TIMEOUT
         self.api = ApiClient(path, self.agent, timeout)
         self.is_from_container = "CLUSTERD_CONTAINER" in environment

@@ -203,8 +203,9 @@ def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
     """Print the effective value of a setting, which may be inherited."""
     kind, key = _setting_kind(options), options["get"]
     value: Json = None
-    if call.is_teardown and name == call.agent and kind != "utilization":
-        # The daemon may be gone, and agents check their settings before every stop.
+    if call.is_stopping and name == call.agent and kind != "utilization":
+        # Agents check their settings before every stop. By then the daemon may be gone,
+        # and the resource may have been changed or removed.
         variable = f"CRM_meta_{key.replace('-', '_')}" if kind == "meta" else key
         value = call.environment.get(f"OCF_RESKEY_{variable}")
     if value is None:

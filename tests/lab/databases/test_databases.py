@@ -46,6 +46,16 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             "site-fails": site_fails,
         }
         follow(section(PAGE), hosts.hosts, hooks)
+        remove_the_running_database(site)
+
+
+def remove_the_running_database(site):
+    """Check a clean stop, although the agent asks the cluster for its clone options."""
+    primary = site.hosts.hosts[site.primary().name]
+    shell(primary, "echo 'resources: {}' >empty.yaml")
+    shell(primary, "clusterctl config apply empty.yaml --yes --wait")
+    control = "/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/*/main"
+    shell(primary, f"{control} | grep 'cluster state: *shut down'")
 
 
 def crash_a_primary_that_must_leave(site):

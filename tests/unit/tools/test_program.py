@@ -267,9 +267,12 @@ def test_remote_members_are_shown_as_remote_and_not_as_peers(tmp_path: Path) -> 
         ("-r other -g port", (102, "")),
     ],
 )
-def test_teardown_reads_its_own_settings_without_the_daemon(words, expected, tmp_path):
+@pytest.mark.parametrize("mark", ["CLUSTERD_TEARDOWN", "CLUSTERD_STOPPING"])
+def test_stop_reads_its_own_settings_without_the_daemon(
+    mark, words, expected, tmp_path
+):
     own = {"OCF_RESKEY_CRM_meta_promoted_max": "1", "OCF_RESKEY_port": "5432"}
-    environment = {**AGENT, **own, "CLUSTERD_TEARDOWN": "1"}
+    environment = {**AGENT, **own, mark: "1"}
 
     ended = run("crm_resource", words.split(), environment, str(tmp_path / "none"))
 

@@ -8,7 +8,7 @@ from clusterd.api.protocol import Fault
 
 _UNIT = "clusterd.service"
 _COMMAND_TIMEOUT = 0.5
-_PROPERTIES = ("LoadState", "ActiveState", "SubState", "Result")
+_PROPERTIES = ("LoadState", "ActiveState", "SubState", "Result", "InvocationID")
 
 
 def add_service_state(error: Fault) -> Fault:
@@ -26,7 +26,12 @@ def add_service_state(error: Fault) -> Fault:
     if properties.get("Result") not in (None, "", "success"):
         state = f"{state}, last result: {properties['Result']}"
     errors = ("--priority=err", "--lines=1", "--output=cat", "--no-pager")
-    last_error = _command_output("journalctl", f"--unit={_UNIT}", *errors).strip()
+    # The daemon's own error, if it logged one: systemd's comes later and says less.
+    own = f"_SYSTEMD_INVOCATION_ID={properties.get('InvocationID', '')}"
+    found = (
+        _command_output("journalctl", e, *errors) for e in (own, f"--unit={_UNIT}")
+    )
+    last_error = next(filter(None, map(str.strip, found)), "")
     state = f'{state}: "{last_error}"' if last_error else state
     text = f"{error.text}; {state}"
     return dataclasses.replace(error, text=text, hint=f"systemctl start {_UNIT}")

@@ -119,6 +119,17 @@ def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     assert host.run("pgrep", "-f", "bin/clusterd ")[0] == 1
 
 
+def test_status_shows_why_the_daemon_refused_to_start(host: SystemdHost) -> None:
+    host.run("systemctl", "stop", "clusterd")
+    host.run("chmod", "644", "/var/lib/clusterd/tls/node.key")
+    assert host.run("systemctl", "start", "clusterd")[0] != 0
+    host.run("journalctl", "--sync")
+
+    output = host.run(f"{PROGRAMS}/clusterctl", "status")[1]
+
+    assert "accessible to other users" in " ".join(output.split())
+
+
 def main_process(host: SystemdHost) -> int:
     """Return the daemon's MainPID, or 0 if it has none."""
     return int(host.run("systemctl", "show", "-P", "MainPID", "clusterd")[1])

@@ -66,7 +66,9 @@ def require_quorum_after_leave(live: LocalView) -> None:
     raise request_error(
         "E-LAST-VOTER",
         f"cannot leave: without {live.node}, {left}",
-        "use --override=quorum to leave anyway",
+        "first start or remove the unreachable voters: clusterctl node remove NAME"
+        if remaining
+        else "use --override=quorum to leave anyway",
         Exit.NOT_SAFE,
     )
 

@@ -165,7 +165,7 @@ def join(
 @cluster.command()
 @click.option(
     "--override", type=click.Choice(["quorum", "last-home"]), multiple=True,
-    help="Skip a safety check. quorum: leave even if the cluster loses quorum;"
+    help="Skip a safety check. quorum: leave without a quorum, or as the last voter;"
     " last-home: leave even if a resource has no other eligible node.",
 )  # fmt: skip
 @session_options()

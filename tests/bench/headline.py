@@ -17,7 +17,7 @@ BESIDE_RELEASE = (
 )
 ALONE = (
     "failover --only fastest fast-fencing -n 3",
-    "policy --sizes 3x30,8x200,16x1000,32x3000 --limit 30",
+    "policy --sizes 3x30,8x200,16x1000,32x3000 --limit 60",
     "load-balancer planned-work",
 )
 

@@ -72,7 +72,7 @@ def _product(size: str) -> int:
 
 
 def _generate(size: str, scenario: Scenario, path: Path) -> None:
-    """Write the CIB in a subprocess, because children inherit our peak memory."""
+    """Write the CIB in a subprocess, which returns its memory."""
     nodes, _, resources = size.partition("x")
     module = [sys.executable, "-m", "tests.bench.policy_worker", "make"]
     command = [*module, nodes, resources, scenario.name, str(path)]

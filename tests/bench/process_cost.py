@@ -1,12 +1,20 @@
 """Measure the CPU time and peak memory of a process."""
 
 import os
-import resource
 import subprocess
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
 _TICKS = os.sysconf("SC_CLK_TCK")
+_LAUNCHER = """
+import resource, subprocess, sys
+resource.setrlimit(resource.RLIMIT_CPU, (int(sys.argv[1]),) * 2)
+status = subprocess.call(sys.argv[2:], stderr=subprocess.DEVNULL)
+used = resource.getrusage(resource.RUSAGE_CHILDREN)
+print(status, used.ru_utime + used.ru_stime, used.ru_maxrss, file=sys.stderr)
+"""
+"""A small parent: a process inherits its parent's peak memory, even across `exec`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,19 +31,18 @@ def cost_of(
 ) -> Cost | None:
     """Run a command; return None if its status is not in `good` or it times out.
 
-    `limit` is in CPU seconds. The reported peak memory is at least that of the parent.
+    `limit` is in CPU seconds.
     """
-    with subprocess.Popen(
-        command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-    ) as child:
-        resource.prlimit(child.pid, resource.RLIMIT_CPU, (limit, limit))
-        assert child.stdout is not None
-        output = child.stdout.read()
-        _, status, used = os.wait4(child.pid, 0)
-        child.returncode = os.waitstatus_to_exitcode(status)
-    if child.returncode not in good:
+    done = subprocess.run(
+        [sys.executable, "-S", "-c", _LAUNCHER, str(limit), *command],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    status, seconds, kibibytes = done.stderr.split()
+    if int(status) not in good:
         return None
-    return Cost(used.ru_utime + used.ru_stime, used.ru_maxrss / 1024, output)
+    return Cost(float(seconds), int(kibibytes) / 1024, done.stdout)
 
 
 def cpu_of_children(pid: int) -> float:

@@ -9,6 +9,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import RecoveryRequested, ReleaseRequested
 from clusterd.node.raft_driver import saved_position
+from clusterd.node.recovery import TERM_GAP
 from clusterd.raft.machine import Restored
 from clusterd.sim.bootstrap import join_command, token
 from clusterd.sim.checkers import InvariantError
@@ -135,7 +136,7 @@ class NodeReplacement:
         """
         if not self.can_spare:
             return None
-        newest = max(self._newest().index, self.applied())
+        newest, term = max(self._newest().index, self.applied()), self._newest().term
         survivors = [
             name
             for name, each in self._computers.items()
@@ -150,19 +151,25 @@ class NodeReplacement:
         for each in lost:
             self._busy.add(each)
             self._computers[each].decommission()
-        self._recover(last, lost)
+        self._recover(last, lost, term)
         return last
 
-    def _recover(self, last: NodeName, lost: list[NodeName]) -> None:
-        """Retry the recovery, which is refused while a leader is still known."""
-        machine = self._computers[last].machine
-        if machine is not None and len(machine.state.full_members) == 1:
+    def _recover(self, last: NodeName, lost: list[NodeName], term: int) -> None:
+        """Retry the recovery until it is durable, as an operator would.
+
+        It is refused while a leader is still known. A power cut undoes it, until an
+        entry of a term far beyond `term` is committed; the command waits for that too.
+        """
+        computer = self._computers[last]
+        machine = computer.machine
+        if machine is None or len(machine.state.full_members) > 1:
+            computer.feed(RecoveryRequested(correlation_id=0, author="rack"))
+        elif machine.state.term >= term + TERM_GAP:
             for each in lost:
                 self._removed(each)
             return
-        self._computers[last].feed(RecoveryRequested(correlation_id=0, author="rack"))
-        pause = self._computers[last].settings.timing.heartbeat
-        self._loop.after(pause, lambda: self._recover(last, lost))
+        pause = computer.settings.timing.heartbeat
+        self._loop.after(pause, lambda: self._recover(last, lost, term))
 
     def restore_backup(self, node: NodeName, backup: Restored) -> bool:
         """Restore a machine from a backup; it must stop, and is then replaced.

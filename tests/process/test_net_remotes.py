@@ -364,7 +364,9 @@ def test_member_may_have_only_two_unfinished_handshakes():
         async with running(voter):
             silent = [asyncio.create_task(refusal(voter, [])) for _ in range(3)]
             done, waiting = await asyncio.wait(silent, return_when="FIRST_COMPLETED")
+            later, _ = await asyncio.wait(waiting, timeout=0.5)
 
+            assert not later
             assert ["unfinished handshakes" in e.result() for e in done] == [True]
             for each in waiting:
                 each.cancel()

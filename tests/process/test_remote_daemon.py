@@ -26,7 +26,12 @@ def nodes():
 
 
 def secrets_on(node):
-    return {e.name: e.read_text() for e in (node.directory / "secrets").glob("[!.]*")}
+    try:
+        return {
+            e.name: e.read_text() for e in (node.directory / "secrets").glob("[!.]*")
+        }
+    except FileNotFoundError:  # The daemon removed one after it was listed.
+        return None
 
 
 def cluster_files(node):

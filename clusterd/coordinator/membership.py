@@ -12,7 +12,13 @@ from functools import cache
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.peers import Peer
 from clusterd.model.helper import Helper
-from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
+from clusterd.model.membership import (
+    LEASE_ENDED,
+    Member,
+    MemberState,
+    Proof,
+    machine_boot_id,
+)
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.transition import Action
@@ -88,7 +94,7 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
         return Evict(
             node=member.name,
             session=member.session,
-            reason="its lease ended",
+            reason=LEASE_ENDED,
             wall=context.wall,
         )
     if member.name == context.node:

@@ -42,6 +42,10 @@ class Proof(Enum):
     """An operator confirmed that it is off (`node confirm-off`)."""
 
 
+LEASE_ENDED = "its lease ended"
+"""`Member.reason` of a node that gave up its lease before anyone had missed it."""
+
+
 class WatchdogCaveat(Enum):
     """Why a node that was started with `--watchdog` may not be reset."""
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.model.fencing import Fencing, FencingState
-from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.membership import LEASE_ENDED, Member, MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.model.status import is_drained_for_reboot
 from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
@@ -104,7 +104,9 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
     planned = ""
     # A witness holds nothing, so it counts as released however it has ended.
     is_reported = member.proof is Proof.RELEASED and not member.is_witness
-    if member.state is MemberState.OFFLINE and is_reported:
+    # A node that was evicted for a fault reports its release too.
+    is_voluntary = is_reported and member.reason == LEASE_ENDED
+    if member.state is MemberState.OFFLINE and is_voluntary:
         planned = "it shut down cleanly"
     elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
         state.status, name

@@ -343,13 +343,23 @@ def test_address_on_two_nodes_is_an_error() -> None:
     assert document["problems"][0]["text"] == "vip is active on 2 nodes: n1, n2"
 
 
-def test_cleanly_stopped_node_is_only_a_warning() -> None:
+@pytest.mark.parametrize(
+    ("reason", "severity", "cause"),
+    [
+        ("its lease ended", "warning", "it shut down cleanly"),
+        ("heartbeat timeout", "error", "heartbeat timeout"),
+    ],
+)
+def test_offline_node_is_a_warning_only_if_it_gave_up_its_lease(
+    reason, severity, cause
+) -> None:
     member = Member(
         name=N2,
         raft_id=2,
         address="b:1",
         state=MemberState.OFFLINE,
         proof=Proof.RELEASED,
+        reason=reason,
     )
     state = Replicated(cluster="c", members=(ONLINE, member))
     live = LocalView(
@@ -358,7 +368,8 @@ def test_cleanly_stopped_node_is_only_a_warning() -> None:
 
     document = status_document(state, live, NOW)
 
-    assert [each["severity"] for each in document["problems"]] == ["warning"]
+    found = [(each["severity"], each["cause"]) for each in document["problems"]]
+    assert found == [(severity, cause)]
 
 
 def test_empty_cluster_has_a_status() -> None:

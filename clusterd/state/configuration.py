@@ -193,9 +193,10 @@ def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
     if is_pin and (refused := _refuse_placement(state, hold.resource, hold.node)):
         return state, refused
     kept = tuple(h for h in state.status.holds if _target(h) != _target(hold))
+    joint = " " if hold.node or hold.resource else " of "
     event = entry(
         hold.kind.value,
-        f"{hold.kind.value} {_describe_target(hold)}",
+        f"{hold.kind.value}{joint}{_describe_target(hold)}",
         hold.since_wall,
         node=hold.node or "",
         resource=hold.resource or "",

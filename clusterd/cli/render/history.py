@@ -59,8 +59,13 @@ def _stamp(wall: float, now: float, calendar: Calendar) -> str:
 
 def _headline(incident: IncidentDocument) -> str:
     why = f": {incident['why']}" if incident["why"] else ""
-    by = f", by {incident['author']}" if incident["author"] else ""
-    return f"{incident['what']}{why}{'' if by[1:] in incident['what'] else by}"
+    text = incident["what"] + why
+    return text + _credit(text, ", ", incident["author"])
+
+
+def _credit(text: str, separator: str, author: str) -> str:
+    """Return the suffix that names the author, unless `text` already does."""
+    return f"{separator}by {author}" if author and f" by {author}" not in text else ""
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
@@ -154,8 +159,8 @@ def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:
     words = [entry["text"]]
     if entry["cause"] and entry["cause"] not in entry["text"]:
         words.append(f": {entry['cause']}")
-    if entry["author"]:
-        words.append(f"  by {entry['author']}")
+    if credit := _credit("".join(words), "  ", entry["author"]):
+        words.append(credit)
     if entry["duration"]:
         words.append(f"  ({format_seconds(entry['duration'])})")
     return tuple(words)

@@ -118,7 +118,9 @@ def _final_state(document: SimulationDocument) -> Lines:
     lines = [line(Span("AFTER  ", Style.BOLD), f"{' · '.join(shares)} resources")]
     quorum = f"{votes['present']} of {votes['expected']} votes"
     if not document["quorate"]:
-        lines.append(line(Span("WARN   ", Style.BAD), f"NO QUORUM: {quorum}"))
+        is_assumed = 2 * votes["present"] > votes["expected"]
+        warning = f"NO QUORUM: {'assumed' if is_assumed else quorum}"
+        lines.append(line(Span("WARN   ", Style.BAD), warning))
     elif not votes["to_spare"]:
         warning = f"{quorum}: ONE MORE FAILURE LOSES QUORUM"
         lines.append(line(Span("WARN   ", Style.WARN), warning))

@@ -26,3 +26,16 @@ def test_incident_list_and_detail_match_golden(golden) -> None:
     output = plain_text((*listed, BLANK_LINE, *of_vip, BLANK_LINE, *whole)) + "\n"
     golden(CASES / "failover.txt", output)
     assert max(map(len, output.splitlines())) <= 80
+
+
+def test_author_is_named_once_if_the_cause_names_them() -> None:
+    entry = json.loads((CASES / "failover.json").read_text())[0]
+    entry |= {"kind": "fencing", "text": "fencing n2"}
+    entry |= {"cause": "requested by root", "author": "root"}
+    (found,) = incidents([entry])
+
+    listed = render_incidents([found], frozenset(), entry["at_wall"], time.gmtime, 200)
+    whole = render_incident(found, time.gmtime, 200)
+
+    lines = plain_text((*listed, *whole)).splitlines()
+    assert {each.count("by root") for each in lines if "fencing n2" in each} == {1}

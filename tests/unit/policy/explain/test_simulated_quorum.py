@@ -19,3 +19,18 @@ def test_node_failure_with_a_witness_keeps_quorum(tmp_path: Path) -> None:
 
     assert "WARN   2 of 3 votes" in result.stdout
     assert "NO QUORUM" not in result.stdout
+
+
+def test_assumed_loss_of_quorum_does_not_count_votes(tmp_path: Path) -> None:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
+        assumed, counted = console(
+            server.path,
+            tmp_path,
+            "simulate --quorum no",
+            "simulate --node-fail n1 --node-fail n2",
+        )
+
+    assert "NO QUORUM: assumed" in assumed.stdout
+    assert "NO QUORUM: 1 of 3 votes" in counted.stdout

@@ -244,8 +244,9 @@ def test_leave_requires_quorum_among_the_remaining_voters(
     if is_allowed:
         require_quorum_after_leave(live)
     else:
-        with pytest.raises(RequestRefusedError, match="E-LAST-VOTER"):
+        with pytest.raises(RequestRefusedError, match="E-LAST-VOTER") as refused:
             require_quorum_after_leave(live)
+        assert "clusterctl node remove" in refused.value.fault.hint
 
 
 FENCED = """

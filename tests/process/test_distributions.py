@@ -25,8 +25,10 @@ pytestmark = [
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
 IMPORT_EVERYTHING = """
 import importlib, pkgutil, clusterd
+# The last two need the libraries of other extras.
+left_out = (".__main__", ".testing", ".octavia_provider")
 for each in pkgutil.walk_packages(clusterd.__path__, "clusterd."):
-    if not each.name.endswith("__main__") and ".testing" not in each.name:
+    if not any(part in each.name for part in left_out):
         importlib.import_module(each.name)
 """
 USE_THE_LIBRARIES = """

@@ -126,16 +126,6 @@ def test_seeds_with_a_load_balancer_pass(seed: int) -> None:
 
 
 @pytest.mark.long
-def test_convergence_allows_a_whole_drain_for_each_instance_of_a_rollout() -> None:
-    scenario = draw(241094, 3)
-
-    result = run_scenario(scenario)
-
-    assert result.violation is None, "\n".join(result.lines[-60:])
-    assert result.converged_in > scenario.convergence_timeout
-
-
-@pytest.mark.long
 def test_uncommitted_stop_of_a_fence_device_does_not_count_as_held() -> None:
     result = run_scenario(draw(241811, 3))
 

@@ -14,6 +14,7 @@ import pytest
 
 from tests.loopback import reserve_address
 from tests.process.trial import FAILOVER, has_user_namespaces
+from tests.process.venvs import new_venv, run
 from tests.source_tree import ROOT, copy_source
 
 pytestmark = [
@@ -50,35 +51,6 @@ for path in api/v1/status api/v1/openapi.json v2/lbaas/loadbalancers; do
         -H "Authorization: Bearer $token" "http://$3/$path"
 done
 """
-
-
-def run(*words: str | Path, cwd: Path = Path("/"), **environment: str) -> str:
-    inherited = {k: v for k, v in os.environ.items() if k != "PYTHONPATH"}
-    done = subprocess.run(
-        words,
-        cwd=cwd,
-        env=inherited | environment,
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=900,
-    )
-    assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
-    return done.stdout
-
-
-def new_venv(
-    directory: Path, *install: str | Path, python: str = sys.executable
-) -> Path:
-    """Create a virtual environment, run `pip install` for it, and return its `bin`."""
-    run(python, "-m", "venv", "--without-pip", directory)
-    pip(directory / "bin", "install", "--no-compile", *install)
-    return directory / "bin"
-
-
-def pip(programs: Path, *words: str | Path) -> None:
-    run(sys.executable, "-m", "pip", "--python", programs / "python", *words)
 
 
 @pytest.fixture(scope="module")

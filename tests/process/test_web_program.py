@@ -12,6 +12,7 @@ import pytest
 from clusterd.model.user import Role
 from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
+from tests.process.venvs import new_venv
 
 pytestmark = pytest.mark.process
 
@@ -66,7 +67,7 @@ def test_https_serves_a_secure_cookie(tmp_path):
 
 @pytest.mark.long
 def test_schemathesis_finds_no_server_error(tmp_path):
-    pytest.importorskip("schemathesis", reason="pip install schemathesis")
+    tools = new_venv(tmp_path / "tools", "schemathesis>=4")
     checks = (
         "not_a_server_error,status_code_conformance,content_type_conformance,"
         "response_schema_conformance,ignored_auth"
@@ -88,7 +89,7 @@ def test_schemathesis_finds_no_server_error(tmp_path):
     )
     with serve_site(FakeBackend.with_nodes("n1", "n2", "n3"), tmp_path) as site:
         done = _run(
-            *(Path(sys.prefix) / "bin/schemathesis", "run"),
+            *(tools / "schemathesis", "run"),
             *(f"{site.url}/api/v1/openapi.json", "--checks", checks),
             *("--header", f"Authorization: Bearer {site.token(Role.ADMIN)}"),
             *("--exclude-path", "/api/v1/events/stream"),  # It never ends.

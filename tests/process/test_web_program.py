@@ -74,6 +74,9 @@ def test_schemathesis_finds_no_server_error(tmp_path):
     )
     # With real names, requests get past the lookup of the node or resource.
     (tmp_path / "schemathesis.toml").write_text(
+        # The load-balancer API refuses an unsupported attribute with 501.
+        "[checks.not_a_server_error]\n"
+        'expected-statuses = ["2xx", "3xx", "4xx", "501"]\n'
         '[dictionaries.nodes]\nvalues = ["n1", "n2", "n3"]\n'
         '[dictionaries.resources]\nvalues = ["vip", "haproxy", "haproxy-clone"]\n'
         "[parameters]\n"

@@ -55,6 +55,7 @@ class FencingDriver:
         """`is_racing`: the target may be fencing this node at the same time.
 
         Only cutting its power prevents that, so fabric devices are then ignored.
+        This node's own fencing waits until it has a quorum again.
         """
         self._is_racing = is_racing
         self._rng = rng
@@ -174,7 +175,8 @@ class FencingDriver:
                 )
         pending = [each for each in wanted.values() if each.is_pending]
         others = [each for each in pending if each.target != context.node]
-        for fencing in others or pending:  # This node is fenced last.
+        is_own_turn = not others and not self._is_racing  # This node is fenced last.
+        for fencing in pending if is_own_turn else others:
             if fencing.number not in self._submitted:
                 yield from self._submit(fencing, context)
 

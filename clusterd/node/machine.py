@@ -579,7 +579,7 @@ class NodeMachine:
                 return [Respond(correlation_id=correlation_id, reply=accepted)]
             command = at_once
         if isinstance(command, Release) and not self._driver.leader:
-            confirmation = self._takeover.confirm_off(command)
+            confirmation = self._takeover.confirm_off(command, self._context())
             return [
                 *self._run_two_node_takeover(),
                 Respond(correlation_id=correlation_id, reply=confirmation),

@@ -2,7 +2,8 @@
 
 With two voters the survivor cannot commit anything. It therefore evicts the partner in
 a private copy of the state and runs the real fencing from there. On success the copy
-replaces the log; otherwise it is discarded.
+replaces the log; otherwise it is discarded. The copy includes uncommitted entries, so
+either node may be lost or in a newer session there. Only the partner matters.
 
 No committed entry is lost, because both logs contain it. Both nodes cannot continue
 either: the fenced one restarts, and a node that has not been in sync with a leader
@@ -34,7 +35,7 @@ from clusterd.state.command import (
     StartFencing,
 )
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refusal, Refused, Reply
+from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
 TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
 
@@ -65,6 +66,7 @@ class TwoNodeTakeover:
         self._fencing = FencingDriver(rng, is_racing=True)
         self._origin: Replicated | None = None
         self._state: Replicated | None = None
+        self._partner: NodeName | None = None
         self._serial = 0
         self._has_warned = False
 
@@ -76,10 +78,9 @@ class TwoNodeTakeover:
     @property
     def outcome(self) -> Replicated | None:
         """The state to continue with alone; None until the partner is fenced."""
-        if self._state is None:
-            return None
-        is_open = any(m.state is MemberState.LOST for m in self._state.full_members)
-        return None if is_open else self._state
+        partner = self._private_partner()
+        is_off = partner is not None and partner.state is MemberState.OFFLINE
+        return self._state if is_off else None
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
         """Store the capabilities read from the fence agents' metadata."""
@@ -93,28 +94,31 @@ class TwoNodeTakeover:
             self._fencing.on_agent_result(run, answer, self._private_context(context))
         )
 
-    def confirm_off(self, released: Release) -> Reply:
-        """Apply an operator's confirmation that the partner is off."""
-        if self._state is None:
+    def confirm_off(self, released: Release, context: Context) -> Reply:
+        """Apply an operator's confirmation that the partner is off.
+
+        `reconcile` must follow with the same context, to act on it.
+        """
+        partner = self._update_attempt(context)
+        if partner is None:
             return Refused(
                 why=Refusal.NO_QUORUM,
-                text="this node has not seen a Raft leader since it started: the other"
-                " node may have committed changes that this node lacks",
-                hint="start the other node",
+                text="this node has not seen a Raft leader since it started, or a voter"
+                " change is unfinished: the other node may have committed changes that"
+                " this node lacks",
+                hint="start the other node; if it is lost permanently:"
+                " clusterctl cluster recover",
             )
-        return self._apply(released)
+        if released.node != partner.name:
+            return not_safe(f"{released.node} is not the lost one of the two voters")
+        # The machine is off, whichever session the uncommitted entries give it.
+        return self._apply(replace(released, session=partner.session))
 
     def reconcile(self, context: Context) -> Iterator[TakeoverOutput]:
         """Start or advance a takeover; cancel it if the partner or a leader is back."""
-        partner = None if self._driver.leader else lost_partner(context)
-        state = self._driver.preview_if_complete() if partner is not None else None
-        if partner is None or state is None:
-            self._state = None
-            self._has_warned = False
-            self._fencing.step_down()
+        partner = self._update_attempt(context)
+        if partner is None:
             return
-        if self._state is None or self._origin != state:
-            self._begin(replace(context, state=state), partner)
         if self.outcome is None:
             yield from self._route(
                 self._fencing.reconcile(self._private_context(context), self._serial)
@@ -125,8 +129,28 @@ class TwoNodeTakeover:
             text = f"{partner.name} is off; this node continues as the only voter"
             yield Note(name="alone", level=Level.NOTICE, text=text)
 
+    def _update_attempt(self, context: Context) -> Member | None:
+        """Start, restart or cancel the attempt; return the partner if there is one."""
+        lost = None if self._driver.leader else lost_partner(context)
+        state = self._driver.preview_if_complete() if lost is not None else None
+        partner = state.member(lost.name) if state and lost else None
+        # An uncommitted removal of either node is an unfinished voter change.
+        if partner is None or state is None or state.member(context.node) is None:
+            self._state = None
+            self._has_warned = False
+            self._fencing.step_down()
+        elif self._state is None or self._origin != state:
+            self._begin(replace(context, state=state), partner)
+        return self._private_partner()
+
+    def _private_partner(self) -> Member | None:
+        if self._state is None or self._partner is None:
+            return None
+        return self._state.member(self._partner)
+
     def _begin(self, context: Context, partner: Member) -> None:
         self._origin = self._state = context.state
+        self._partner = partner.name
         # The prefix of agent run IDs. It must differ from every term and earlier
         # attempt, whose late results would otherwise match.
         self._serial = -round(context.now * 1000)

@@ -340,9 +340,10 @@ class GoesOnUnproven(NodeMachine):
         effects = super()._run_two_node_takeover()
         for each in self.state.members:
             if self._takeover.is_active and each.name != self.settings.name:
-                self._takeover.confirm_off(
-                    Release(node=each.name, session=each.session, proof=Proof.CONFIRMED)
+                release = Release(
+                    node=each.name, session=each.session, proof=Proof.CONFIRMED
                 )
+                self._takeover.confirm_off(release, self._context())
         return effects
 
 

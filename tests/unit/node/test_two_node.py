@@ -7,10 +7,11 @@ import pytest
 from clusterd.fencing.agent_result import Answer
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.fencing import FenceAction, FencingState
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta, Primitive, Release
 from clusterd.model.status import Hold, HoldKind
+from clusterd.node.inputs import ReleaseRequested
 from clusterd.node.two_node import lost_partner
 from clusterd.state.backup import saved_part
 from clusterd.state.command import (
@@ -19,6 +20,7 @@ from clusterd.state.command import (
     RemoveMember,
     Restore,
     SetHold,
+    StartFencing,
 )
 from clusterd.state.command import Release as Released
 from clusterd.state.reply import Accepted, Refused
@@ -160,6 +162,121 @@ def _vouched(world: World, name: NodeName) -> Released:
     return Released(
         node=name, session=member.session, proof=Proof.CONFIRMED, author="ann"
     )
+
+
+def _lose_follower_as_leader_evicts_itself(world: World) -> tuple[NodeName, NodeName]:
+    """End the leader's lease before it steps down: it appends its own eviction."""
+    survivor = world.leader()
+    _lose(world, _other(survivor))
+    world.release(survivor, world.state(survivor).member(survivor).session)
+    world.until(lambda: _in_log(world, survivor, survivor).state is MemberState.LOST)
+    return survivor, _other(survivor)
+
+
+def _lose_leader_after_it_evicted_follower(world: World) -> tuple[NodeName, NodeName]:
+    partner = world.leader()
+    survivor = _other(partner)
+    world.computers[survivor].is_guard_frozen = True
+    world.feed(survivor, ReleaseRequested())
+    world.until(lambda: _in_log(world, survivor, survivor).state is MemberState.LOST)
+    _lose(world, partner)
+    world.computers[survivor].is_guard_frozen = False
+    return survivor, partner
+
+
+def _lose_follower_as_leader_readmits_it(world: World) -> tuple[NodeName, NodeName]:
+    """Leave a newer session of the partner in the survivor's log than in its state."""
+    survivor = world.leader()
+    partner = _other(survivor)
+    session = world.state(survivor).member(partner).session
+
+    def watch() -> None:
+        if _in_log(world, survivor, partner).session > session:
+            _lose(world, partner)
+
+    world.watch = watch
+    world.release(partner, session)
+    world.until(lambda: partner in world.cut)
+    world.watch = lambda: None
+    assert world.state(survivor).member(partner).session == session
+    return survivor, partner
+
+
+def _in_log(world: World, node: NodeName, name: NodeName) -> Member:
+    return world.machine(node)._driver.preview_log().member(name)
+
+
+@pytest.mark.parametrize("with_switch", [False, True])
+@pytest.mark.parametrize(
+    "fault",
+    [
+        _lose_follower_as_leader_evicts_itself,
+        _lose_leader_after_it_evicted_follower,
+        _lose_follower_as_leader_readmits_it,
+    ],
+)
+def test_takeover_during_a_membership_change(fault, with_switch) -> None:
+    world = _two(with_switch=with_switch)
+    survivor, partner = fault(world)
+
+    if not with_switch:
+        world.run(5.0)
+        assert isinstance(world.request(survivor, _vouched(world, partner)), Accepted)
+    world.until(lambda: len(world.machine(survivor).voters) == 1, within=15.0)
+    world.run(10.0)
+
+    assert world.holders() == [survivor]
+    assert world.state(survivor).member(survivor).state is MemberState.ONLINE
+    assert _shots(world) == [partner] * with_switch
+
+
+@pytest.mark.parametrize("is_requested", [False, True])
+def test_survivor_does_not_fence_itself_while_it_cannot_fence_its_partner(
+    is_requested,
+) -> None:
+    world = _two(release=Release.FENCE)
+    assert world.holders() == [world.leader()]
+    world.switch = lambda _: Answer(status=1, stderr="no route to host")
+    survivor, partner = _lose_follower_as_leader_evicts_itself(world)
+    if is_requested:
+        request = StartFencing(
+            target=survivor, action=FenceAction.OFF, reason="test", by_operator=True
+        )
+        world.submit(survivor, request)
+
+    world.run(120.0)
+
+    assert set(_shots(world)) == {partner}
+
+
+def test_confirmation_applies_only_to_the_partner() -> None:
+    world = _two(with_switch=False)
+    survivor, _ = _lose_follower_as_leader_evicts_itself(world)
+    world.run(5.0)
+    session = world.state(survivor).member(survivor).session
+    own = Released(node=survivor, session=session, proof=Proof.CONFIRMED)
+
+    assert isinstance(world.request(survivor, own), Refused)
+    assert len(world.machine(survivor).voters) == 2
+
+
+@pytest.mark.parametrize("removes_itself", [False, True])
+def test_uncommitted_removal_does_not_allow_takeover(removes_itself) -> None:
+    """The other node lacks the entry, and may take over with both as members."""
+    world = _two()
+    leader = world.leader()
+    removed = leader if removes_itself else _other(leader)
+    for name in (N1, N2):
+        world.request(leader, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=name)))
+    world.settle()
+
+    _lose(world, _other(leader))
+    world.submit(leader, RemoveMember(node=removed))
+    world.run(20.0)
+
+    assert _in_log(world, leader, removed) is None
+    assert len(world.machine(leader).voters) == 2
+    assert _shots(world) == []
 
 
 def test_failed_fencing_commits_nothing() -> None:

@@ -107,7 +107,7 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
     # A node that was evicted for a fault reports its release too.
     is_voluntary = is_reported and member.reason == LEASE_ENDED
     if member.state is MemberState.OFFLINE and is_voluntary:
-        planned = "it shut down cleanly"
+        planned = "it shut down or lost its lease, and released its resources"
     elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
         state.status, name
     ):

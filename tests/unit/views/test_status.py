@@ -346,7 +346,11 @@ def test_address_on_two_nodes_is_an_error() -> None:
 @pytest.mark.parametrize(
     ("reason", "severity", "cause"),
     [
-        ("its lease ended", "warning", "it shut down cleanly"),
+        (
+            "its lease ended",
+            "warning",
+            "it shut down or lost its lease, and released its resources",
+        ),
         ("heartbeat timeout", "error", "heartbeat timeout"),
     ],
 )

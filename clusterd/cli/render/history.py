@@ -4,6 +4,7 @@ An incident is such a group: an event and its consequences. Events are also rend
 progress lines while a command waits.
 """
 
+import re
 import time
 from collections.abc import Sequence
 
@@ -65,7 +66,8 @@ def _headline(incident: IncidentDocument) -> str:
 
 def _credit(text: str, separator: str, author: str) -> str:
     """Return the suffix that names the author, unless `text` already does."""
-    return f"{separator}by {author}" if author and f" by {author}" not in text else ""
+    is_named = re.search(rf" by {re.escape(author)}(?![^\s,:;)])", text)
+    return f"{separator}by {author}" if author and not is_named else ""
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:

@@ -39,3 +39,14 @@ def test_author_is_named_once_if_the_cause_names_them() -> None:
 
     lines = plain_text((*listed, *whole)).splitlines()
     assert {each.count("by root") for each in lines if "fencing n2" in each} == {1}
+
+
+def test_author_is_named_if_the_cause_names_a_longer_name() -> None:
+    entry = json.loads((CASES / "failover.json").read_text())[0]
+    entry |= {"kind": "fencing", "text": "fencing n2"}
+    entry |= {"cause": "requested by al-ice", "author": "al"}
+    (found,) = incidents([entry])
+
+    lines = plain_text(render_incident(found, time.gmtime, 200)).splitlines()
+
+    assert {each.count("by al") for each in lines if "fencing n2" in each} == {2}

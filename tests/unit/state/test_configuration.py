@@ -87,6 +87,15 @@ def test_clearing_a_node_hold_keeps_the_cluster_hold(log: Log) -> None:
     assert [each.kind for each in log.state.status.holds] == [HoldKind.MAINTENANCE]
 
 
+def test_history_names_the_target_of_a_hold(log: Log) -> None:
+    log.accepted(hold())
+    log.accepted(hold(kind=HoldKind.MAINTENANCE, node=None))
+
+    texts = [each.text for each in log.state.history[-2:]]
+
+    assert texts == ["standby n1", "maintenance of the whole cluster"]
+
+
 def test_clearing_one_kind_keeps_the_others(log: Log) -> None:
     log.accepted(hold())
     log.accepted(hold(kind=HoldKind.BAN, resource=VIP))

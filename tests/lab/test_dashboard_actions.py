@@ -1,9 +1,12 @@
 """Fencing, confirm-off and maintenance from the dashboard, checked on the hosts."""
 
+import signal
+import time
+
 import pytest
 import yaml
 
-from scripts.lab.cluster import Cluster
+from scripts.lab.cluster import DAEMON, Cluster
 from scripts.lab.power_switch import PowerSwitch
 from scripts.lab.topology import VIP, lab
 from scripts.lab.web import login_link, start_web
@@ -159,6 +162,11 @@ def test_confirm_off_lets_one_of_two_nodes_continue_without_quorum(page):
         dashboard = Dashboard(page, Cluster(hosts))
         dashboard.give_address_to_victim()
         dashboard.victim.power_cut()
+        # Its lease expires while it is still the leader, so it tries to evict itself.
+        survivor = hosts.nodes[0]
+        survivor.send_signal(signal.SIGSTOP, DAEMON)
+        time.sleep(1.0)
+        survivor.send_signal(signal.SIGCONT, DAEMON)
         page.locator("#no-quorum").wait_for()
 
         dashboard.open_plan("/nodes/n2", "Confirm off")

@@ -22,6 +22,7 @@ from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
 
 HISTORY_TASKS = frozenset({"delete", "lrm_delete", "clear_failcount"})
 """History cleanups, which nothing waits for. See also `failure_expiry`."""
+_DEACTIVATING = frozenset({"stop", "demote"})
 
 
 Inputs = dict[Action, tuple[Action, ...]]
@@ -61,7 +62,9 @@ def order_actions(context: DecisionContext) -> ActionOrder:
         inputs[action] = (*inputs[action], stop)
     action_order = ActionOrder()
     for action, stop in conflict_orderings(context, tuple(inputs)):
-        if action.task == "monitor":
+        if action.task == "monitor" and _waits_for_its_turn(context, stop, inputs):
+            _unblock_all_stops(inputs, action)
+        elif action.task == "monitor":
             _unblock_stop(inputs, stop, action)
         inputs[action] = (*inputs[action], stop)
         if action.task == "start" and stop.resource is not None:
@@ -73,6 +76,20 @@ def order_actions(context: DecisionContext) -> ActionOrder:
     ).select(ordered)
     _flatten(ready, inputs, action_order)
     return action_order
+
+
+def _waits_for_its_turn(context: DecisionContext, stop: Action, inputs: Inputs) -> bool:
+    """Tell whether a rollout has put off this stop of an outdated instance."""
+    if stop in inputs or stop.resource is None or stop.node is None:
+        return False
+    return context.rollout(stop.resource, stop.node) is not None
+
+
+def _unblock_all_stops(inputs: Inputs, probe: Action) -> None:
+    """Let no stop or demotion wait for `probe`: the rollout may need any of them."""
+    for action, firsts in inputs.items():
+        if action.task in _DEACTIVATING and probe in firsts:
+            inputs[action] = tuple(each for each in firsts if each is not probe)
 
 
 def _unblock_stop(inputs: Inputs, stop: Action, probe: Action) -> None:
@@ -89,7 +106,7 @@ def _unblock_stop(inputs: Inputs, stop: Action, probe: Action) -> None:
     while pending:
         action = pending.pop()
         firsts = tuple(e for e in inputs.get(action, ()) if e is not probe)
-        if action in inputs and (is_planned or action.task in {"stop", "demote"}):
+        if action in inputs and (is_planned or action.task in _DEACTIVATING):
             inputs[action] = firsts
         pending.extend(each for each in firsts if each not in seen)
         seen.update(firsts)
@@ -135,7 +152,7 @@ def _ended_by_fencing(
         node, resource = action.node, action.resource
         if node is None or node not in fencings or resource is None:
             continue
-        is_implied = action.pseudo and action.task in {"stop", "demote"}
+        is_implied = action.pseudo and action.task in _DEACTIVATING
         if is_implied and context.is_stopped_by_fencing(resource, node):
             yield action, fencings[node]
 

@@ -348,6 +348,23 @@ def test_interleaved_dependent_restarts_once_on_each_node(w):
     assert len(cluster.log("stop", name="app")) == 3
 
 
+@pytest.mark.parametrize("options", ["interleave: false", "promotable: true"])
+def test_new_dependent_that_takes_over_the_address_does_not_block_the_rollout(options):
+    """Its probe on each node waits until the instance there has had its turn."""
+    before = with_options(options).replace("v: $v", "v: $v, ip: $v")
+    cluster = Cluster(before)
+    successor = "next: {agent: test:Echo, params: {v: old, ip: old}}, web:"
+    cluster.text = before.replace("web:", successor)
+    cluster.text += "constraints: {order: [{first: webs, then: next}]}"
+
+    cluster.apply("new", seconds=10.0)
+
+    assert (cluster.values(), cluster.values("next")) == (["new"] * 3, ["old"])
+    assert cluster.fewest["web"] == 2
+    changes = [e[:2] for e in cluster.calls if e[0] in ("start", "stop")]
+    assert changes[: changes.index(("start", "next"))].count(("stop", "web")) == 3
+
+
 def test_failed_dependent_halts_the_rollout_until_it_is_corrected():
     cluster = Cluster(DEPENDENT)
 

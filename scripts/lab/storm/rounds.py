@@ -190,6 +190,7 @@ class RoundRunner:
         site.impaired |= silenced_nodes(faults)
 
         def problems() -> list[str]:
+            site.impaired.update(site.fenced)  # Off, even if its own fault has ended.
             if time.monotonic() < end and not all(map(self._has_reacted, faults)):
                 return ["the cluster has not reacted"]
             if command.client not in site.impaired and command.is_running():

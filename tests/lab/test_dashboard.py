@@ -60,13 +60,11 @@ def test_operator_moves_the_address_and_sees_every_fault(capsys, power_cuts):
         assert balanced.holder() is target
         _screenshot(page, "resource")
 
-        for action, is_served in (("Stop", False), ("Start", True)):
+        for action, state in (("Stop", "Stopped"), ("Start", "Started")):
             page.get_by_role("link", name=f"{action}…").click()
             page.locator("#steps", has_text=f"{action.lower()} web on").wait_for()
             page.get_by_role("button", name=action, exact=True).click()
-            page.locator("#runs-on a").wait_for(
-                state="attached" if is_served else "detached"
-            )
+            page.locator("#state", has_text=state).wait_for()
             page.locator("#results").wait_for()
         balanced.await_convergence()
         target = balanced.holder() if balanced.holder() in others else target

@@ -29,6 +29,7 @@ from clusterd.wire.remote_frame import (
     voter_frame_to_bytes,
 )
 from clusterd.wire.v1.remotes_pb2 import RemoteFrame
+from tests.bench.remotes.light_channel import LightChannel
 from tests.process.net_cluster import (
     CA,
     N1,
@@ -154,6 +155,21 @@ def test_messages_and_requests_travel_both_ways():
             assert voter.messages == [(R1, MEMBER_ID, e) for e in (RENEW, Subscribe())]
             with pytest.raises(PeerUnreachableError, match="timed out"):
                 await remote.client.request(N1, b"never", 0.05)
+
+    run(scenario)
+
+
+def test_channel_of_the_load_generator_carries_large_messages_and_redials(monkeypatch):
+    monkeypatch.setattr(remote_client, "open_channel", LightChannel)
+    monkeypatch.setattr(remote_streams, "frame_cost", lambda _size: 0)
+    body = b"x" * (FRAME_MAX // 2)
+
+    async def scenario():
+        async with attached() as (voter, remote):
+            for _ in range(2**23 // len(body)):  # More than the voter's initial window.
+                assert await voter.remotes.request(R1, body, 5) == body.upper()
+            voter.remotes.close_untrusted(OTHER_CA.certificate)
+            await voter.until(lambda: remote.connections == [True, False, True])
 
     run(scenario)
 

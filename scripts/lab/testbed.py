@@ -77,7 +77,8 @@ class LabTestbed:
     def move_vip(self, to: Host) -> None:
         """Move the VIP and wait until the cluster has converged."""
         self.screen.doing(f"moving the VIP to {to.name} first")
-        self.cluster.ctl(to, "move", BALANCER, to.name, "--yes", "--no-wait")
+        options = ("--yes", "--no-wait", "--timeout=25s")  # A benchmark loads the CPU.
+        self.cluster.ctl(to, "move", BALANCER, to.name, *options)
         self.cluster.wait(
             f"the VIP on {to.name}",
             lambda: self.is_converged() and self.vip_node() is to,

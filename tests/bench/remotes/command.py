@@ -1,8 +1,8 @@
 """Measure the voters with many remote members, each of which runs two clones.
 
 `generated`: up to 1,000 members from a load generator. `real`: 50 daemons in
-namespaces. The voters run examples/control-plane.yaml on timing `fast`, and a client
-requests the VIP every 10 ms. All share this machine's cores.
+namespaces. The voters run examples/control-plane.yaml, and a client requests the VIP
+every 10 ms until the power cuts are over. All share this machine's cores.
 """
 
 import argparse
@@ -13,8 +13,8 @@ from collections.abc import Collection
 from itertools import pairwise
 from statistics import median
 
-from clusterd.safety.timing import REMOTE
-from scripts.lab.cluster import DAEMON
+from clusterd.safety.timing import PROFILES, REMOTE
+from scripts.lab.cluster import DAEMON, ROOT
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host, LabError
@@ -31,6 +31,11 @@ MEMBERS_PER_PROCESS = 225
 STARTED_TOGETHER = 5
 REAL_IDLE_SECONDS = 30.0
 """One monitor interval."""
+_RUN_GENERATOR = (
+    f"import runpy, sys; sys.path.append({str(ROOT)!r});"
+    f" runpy.run_module({generator.__name__!r}, run_name='__main__')"
+)
+"""The checkout comes last, because the members must run the voters' installed build."""
 
 
 def main(arguments: list[str]) -> None:
@@ -43,6 +48,12 @@ def main(arguments: list[str]) -> None:
         default=3,
         help="1 leaves out the power cuts and needs a third of the CPU time",
     )
+    parser.add_argument(
+        "--timing",
+        choices=PROFILES,
+        default="default",
+        help="with a faster one, many generated members delay the voters too long",
+    )
     parts = parser.add_subparsers(dest="part", required=True)
     generated = parts.add_parser("generated", help="Use the load generator.")
     generated.add_argument("--sizes", type=int, nargs="+", default=[250, 500, 1000])
@@ -52,7 +63,7 @@ def main(arguments: list[str]) -> None:
         "--count", type=int, default=50, choices=range(1, 91), metavar="N"
     )
     options = parser.parse_args(arguments)
-    with fleet_lab(options.voters) as fleet:
+    with fleet_lab(options.voters, options.timing) as fleet:
         if options.part == "real":
             _real(fleet, options.count)
         else:
@@ -83,6 +94,7 @@ def _generated(fleet: FleetLab, sizes: list[int], repeats: int) -> None:
         fleet.report_idle_voters()
         fleet.report_status_time()
     _power_cuts(fleet, repeats, alone)
+    fleet.testbed.stop()  # The remaining steps need the CPU time of its client.
     _upgrade(fleet)
     names: set[str] = {generator.member_name(each) for each in range(gone)}
     _vanish(fleet, vanishing, names)
@@ -93,7 +105,7 @@ def _generate(fleet: FleetLab, host: Host, numbers: range) -> None:
     for start in range(0, len(numbers), MEMBERS_PER_PROCESS):
         some = numbers[start : start + MEMBERS_PER_PROCESS]
         arguments = (fleet.token(len(some)), str(some[0]), str(len(some)))
-        command = [sys.executable, "-P", generator.__file__, *arguments]
+        command = [sys.executable, "-P", "-c", _RUN_GENERATOR, *arguments]
         host.spawn(command, fleet.testbed.cluster.log_of(host))
 
 
@@ -121,7 +133,8 @@ def _power_cuts(
             f"  {name}: outage {medians[name]:.2f} s"
             f" [{min(outages):.2f}..{max(outages):.2f}]{ratio};"
             f" two holders for {sum(each.two_holders_s for each in trials):.3f} s;"
-            f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"
+            f" {_false_losses(fleet, began, set())}; {fleet.voter_losses(began)} voters"
+            f" lost; {fleet.worst_stall(began)}"
         )
     return medians
 
@@ -141,11 +154,14 @@ def _restart_voters(fleet: FleetLab, gone: set[str]) -> None:
 
 
 def _upgrade(fleet: FleetLab) -> None:
-    cluster, began = fleet.testbed.cluster, wall_now()
+    cluster = fleet.testbed.cluster
+    # Busy cores can make a backend miss its health check, which has 100 ms.
+    fleet.wait("a status that allows upgrades", lambda e: e["health"] != "FAILED")
+    began = wall_now()
     words = ("cluster", "upgrade", "apply", "--yes", "--pause=0s", "--batch=50")
     done = cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=TIMEOUT)
     if done.returncode:
-        raise LabError(f"the upgrade failed: {done.stderr[-2000:]}")
+        raise LabError(f"the upgrade failed: {(done.stderr + done.stdout)[-2000:]}")
     say(
         f"  upgrade in batches of 50: {wall_now() - began:.0f} s;"
         f" {_false_losses(fleet, began, set())}; {fleet.worst_stall(began)}"

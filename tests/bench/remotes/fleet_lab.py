@@ -1,4 +1,4 @@
-"""The example cluster on `fast`, with two clones for remote members, and its probes."""
+"""The example cluster with two clones for remote members, and its probes."""
 
 import contextlib
 import json
@@ -10,6 +10,7 @@ from statistics import median
 
 import yaml
 
+from clusterd.host.realtime import PRIORITY
 from clusterd.state.documents import NodeDocument, StatusDocument
 from scripts.lab.host import LabError
 from scripts.lab.progress import Screen
@@ -160,13 +161,14 @@ class FleetLab:
 
 
 @contextlib.contextmanager
-def fleet_lab(voters: int) -> Iterator[FleetLab]:
+def fleet_lab(voters: int, timing: str) -> Iterator[FleetLab]:
     """Yield the lab with timed event loops on its voters."""
     screen = Screen((), on_stderr=True)
-    # On a machine of its own, a daemon would not start behind the generator.
-    prefix = ("chrt", "--rr", "1", sys.executable, "-P", timed_daemon.__file__)
+    # On a machine of its own, a daemon would not start behind running ones.
+    first = ("chrt", "--rr", str(PRIORITY + 1))
+    prefix = (*first, sys.executable, "-P", timed_daemon.__file__)
     with bootstrapped_cluster(
-        screen, keep=False, timing="fast", prefix=prefix, nodes=voters
+        screen, keep=False, timing=timing, prefix=prefix, nodes=voters
     ) as cluster:
         cluster.apply(CONTROL_PLANE)
         cluster.poll_interval = POLL_INTERVAL

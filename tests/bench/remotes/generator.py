@@ -1,12 +1,13 @@
 """A load generator: many remote members in one process.
 
-Usage: `python generator.py TOKEN FIRST COUNT`. Each member joins with the token, has
-its own certificate and streams, and runs the daemon's `RemoteMachine`. Only the runner
-and the guard are simulated: agents succeed at once. A member reports an outdated build
-until it is told to reload, which reopens its streams.
+Arguments: `TOKEN FIRST COUNT`. Each member joins with the token, has its own
+certificate and streams, and runs the daemon's `RemoteMachine` and `RemoteClient`, on a
+`LightChannel`. The runner and the guard are simulated: agents succeed at once. A member
+reports an outdated build until it is told to reload, which reopens its streams.
 """
 
 import asyncio
+import asyncio.sslproto
 import contextlib
 import gc
 import os
@@ -23,6 +24,7 @@ from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.host.build import LOADED_BUILD
 from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.realtime import PRIORITY
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import ExitCode
@@ -45,6 +47,7 @@ from clusterd.node.settings import NodeSettings
 from clusterd.safety.timing import REMOTE, parse_timing
 from clusterd.wire.peer_calls import BUILDS, RELOAD, UNKNOWN_REQUEST, BuildReport
 from clusterd.wire.remote_frame import ViewDelivery
+from tests.bench.remotes.light_channel import LightChannel
 
 LEASE_EXPIRED = "lease-expired"
 """Starts the output line for a member whose lease has ended."""
@@ -56,6 +59,8 @@ CONCURRENT_JOINS = 2
 """A join counts until all streams are open, so that a busy machine slows the joins."""
 JOIN_ATTEMPTS = 10
 NICENESS = -5
+TLS_BUFFER = 16 * 1024
+"""Bytes; asyncio would allocate 256 KiB for each connection and each read."""
 _ADDRESSES = ip_address("198.18.0.1")
 """Reserved for benchmarks (RFC 2544). Nothing connects to a remote member."""
 
@@ -223,6 +228,8 @@ async def _generate(token: Token, numbers: range) -> None:
 
     members = await asyncio.gather(*map(enrol, numbers))
     gc.freeze()
+    # Take turns with the voters, which could otherwise use all cores for a whole lease.
+    os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(PRIORITY))
     sys.stdout.write(f"{len(members)} members have joined\n")
     sys.stdout.flush()
     await asyncio.Event().wait()
@@ -244,7 +251,7 @@ def _share_failed_port_tests() -> None:
 def _raise_priority() -> None:
     """Outweigh other programs, because this process stands for many machines.
 
-    Real-time priority would starve the kernel threads that write the voters' logs.
+    Real-time priority during the joins would starve the planner and the disk writes.
     """
     os.nice(NICENESS)
     with contextlib.suppress(FileNotFoundError):
@@ -254,6 +261,8 @@ def _raise_priority() -> None:
 if __name__ == "__main__":
     _raise_priority()
     _share_failed_port_tests()
+    remote_client.open_channel = LightChannel
+    asyncio.sslproto.SSLProtocol.max_size = TLS_BUFFER
     _, _hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (_hard, _hard))
     gc.set_threshold(500_000)

@@ -15,6 +15,7 @@ from clusterd.api.web_server import WebServer
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 from clusterd.web.auth import csrf_token
+from clusterd.web.connections import HEAD_SECONDS
 from clusterd.web.server import HttpServer
 from tests.fakes.backend import FakeBackend
 from tests.fakes.user_tokens import add_token
@@ -71,6 +72,8 @@ class Site:
             base_url=self.url,
             timeout=TIMEOUT,
             trust_env=False,
+            # The default would reuse a connection just as the server closes it.
+            limits=httpx.Limits(keepalive_expiry=HEAD_SECONDS / 5),
             verify=False,  # noqa: S501  # Plain HTTP; loading the CAs is slow.
         )
         self._stack.callback(client.close)

@@ -168,12 +168,15 @@ def test_guard_removes_the_address_at_lease_expiry_and_reports_when(
         released = daemon.wait_for_event("released")
 
         gone = hosts.gone_at(ip, timeout=1)
+        time.sleep(0.3)  # Any later answer must have time to show.
+        assert not _responds_to_ping(hosts, ip)
     late = (released["at"] - until) * 1000
     report(f"{ip}: released {late:.1f} ms after T, {_last_frames(seen, until)}")
     assert until <= released["at"] < until + 0.1
     assert gone < until + 0.3
-    assert seen[-1].at > until - 0.1
-    assert seen[-1].at < until + 0.02
+    assert any(until - 0.1 < each.at < until + 0.02 for each in seen)
+    # Linux lets an open IPv6 socket retransmit from an address that has been removed.
+    assert {each.kind for each in seen if each.at >= until + 0.02} <= {"tcp6"}
 
 
 @BOTH

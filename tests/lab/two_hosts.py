@@ -241,7 +241,7 @@ def _claim_kind(frame: bytes, raw: bytes) -> str:
     if ethertype == _ETH_P_IPV6 and frame[20] == 58 and frame[54] == 136:
         return "advertisement" if frame[62:78] == raw else ""
     if ethertype == _ETH_P_IPV6 and frame[22:38] == raw:
-        return "packet"
+        return "tcp6" if frame[20] == socket.IPPROTO_TCP else "packet"
     return ""
 
 

@@ -15,7 +15,6 @@ import threading
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
-from pathlib import Path
 from types import TracebackType
 from typing import Self
 
@@ -219,11 +218,9 @@ def _solicitation(ip: str) -> _Probe:
     sender.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_IF, index)
     sender.bind((CLIENT6, 0))
     raw = socket.inet_pton(socket.AF_INET6, ip)
-    mac = bytes.fromhex(
-        Path(f"/sys/class/net/{NIC}/address").read_text().strip().replace(":", "")
-        if Path(f"/sys/class/net/{NIC}/address").exists()
-        else "020000000001"
-    )
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as link:
+        link.bind((NIC, 0))  # /sys would show the interfaces of another namespace.
+        mac = link.getsockname()[4]
     packet = struct.pack(">BBHI", 135, 0, 0, 0) + raw + b"\x01\x01" + mac
     group = socket.inet_ntop(
         socket.AF_INET6, bytes.fromhex("ff0200000000000000000001ff") + raw[13:]

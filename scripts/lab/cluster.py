@@ -88,6 +88,23 @@ class Cluster:
         for node, process in started:
             self._await(node, process)
 
+    def kill_and_restart(self, hosts: Sequence[Host]) -> None:
+        """Kill the daemons of `hosts`, if they run, and start them again.
+
+        Like systemd, wait for their exit first: until then they lock the Raft log.
+        """
+        killed = [(node, [str(pid) for pid in node.pids(DAEMON)]) for node in hosts]
+        for node, pids in killed:
+            if pids:
+                node.run(["kill", "-KILL", *pids], check=False)
+        wait_until(
+            "the exit of the killed daemons",
+            lambda: not any(_has_live_thread(node, pids) for node, pids in killed),
+            interval=0.01,
+            error=LabError,
+        )
+        self.start_all(hosts)
+
     def _await(self, node: Host, process: subprocess.Popen[bytes]) -> None:
         socket_path = self._socket_path(node)
         log = self.log_of(node)
@@ -287,3 +304,10 @@ class Cluster:
 
     def _socket_path(self, node: Host) -> Path:
         return Path(f"/proc/{node.pid}/root") / API_SOCKET
+
+
+def _has_live_thread(node: Host, pids: Sequence[str]) -> bool:
+    if not pids:
+        return False
+    listed = node.run(["ps", "-L", "-o", "state=", "-p", ",".join(pids)], check=False)
+    return any(state != "Z" for state in listed.stdout.split())

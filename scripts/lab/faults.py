@@ -64,8 +64,7 @@ def _start_daemon(target: Target, node: Host) -> None:
 
 
 def _restart_daemon(target: Target, node: Host) -> None:
-    _signalled(signal.SIGKILL, DAEMON)(target, node)  # It survives if it wrote nothing.
-    target.cluster.start(node)
+    target.cluster.kill_and_restart([node])  # It survives if it wrote nothing.
 
 
 def _lossy(hook: str, which: str) -> Act:

@@ -7,7 +7,7 @@ three times is correctly reported as flapping for some minutes.
 import json
 import sys
 from collections.abc import Iterator
-from signal import SIGHUP, SIGKILL
+from signal import SIGHUP
 
 import pytest
 
@@ -84,9 +84,8 @@ def test_restarted_daemon_adopts_running_resources(running: LabTestbed) -> None:
     node = running.vip_node()
     pids = _service_pids(node)
     start = running.injected_at = boot_now()
-    node.send_signal(SIGKILL, DAEMON)
 
-    running.cluster.start(node)
+    running.cluster.kill_and_restart([node])
     running.cluster.wait("convergence after the restart", running.is_converged, TIMEOUT)
     running.cluster.ctl(node, "cleanup", "--yes")  # The address may have failed.
     running.cluster.wait("convergence", running.is_converged, TIMEOUT)

@@ -6,7 +6,6 @@ every 10 ms until the power cuts are over. All share this machine's cores.
 """
 
 import argparse
-import signal
 import sys
 import time
 from collections.abc import Collection
@@ -14,7 +13,7 @@ from itertools import pairwise
 from statistics import median
 
 from clusterd.safety.timing import PROFILES, REMOTE
-from scripts.lab.cluster import DAEMON, ROOT
+from scripts.lab.cluster import ROOT
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host, LabError
@@ -142,9 +141,7 @@ def _power_cuts(
 def _restart_voters(fleet: FleetLab, gone: set[str]) -> None:
     """Kill the daemons of all voters, and start them again at once."""
     cluster, began = fleet.testbed.cluster, wall_now()
-    for node in cluster.lab.nodes:
-        node.send_signal(signal.SIGKILL, DAEMON)
-    cluster.start_all()
+    cluster.kill_and_restart(cluster.lab.nodes)
     time.sleep(2 * REMOTE.lease)
     fleet.wait("heartbeats from every member", lambda _: _hears_all(fleet, gone))
     say(

@@ -51,6 +51,7 @@ def test_witness_lets_the_surviving_node_keep_quorum_and_take_over() -> None:
         cluster.ctl(second, "cluster", "join", cluster.token())
         _start_witness(cluster, third)
         cluster.wait("two nodes and a witness", lambda: _has_witness(cluster), 30.0)
+        cluster.ctl(first, "wait", third.name, "--for", "witness", "--timeout", "30s")
         config = str(as_file(built.directory, ONE_VIP))
         cluster.ctl(first, "config", "apply", config, "--yes", "--no-wait")
         cluster.wait("vip", lambda: cluster.holder(cluster.status()) is not None, 30)

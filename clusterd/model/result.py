@@ -76,6 +76,9 @@ class OperationResult:
     """After a start or probe of an exclusive resource: the release class that the node
     can enforce (log format 2)."""
     evidence_detail: str = ""
+    leftovers: tuple[str, ...] | None = None
+    """After a stop, whatever its outcome: the recorded processes, addresses and mounts
+    that the node still sees. None: it has not checked (log format 4)."""
 
     @property
     def is_probe(self) -> bool:

@@ -49,6 +49,7 @@ class Finalize:
     wall: float = 0.0
     excludes_format_2: bool = False
     """See `Replicated`."""
+    excludes_format_3: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

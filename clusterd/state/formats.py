@@ -23,9 +23,11 @@ FORMAT_2 = 2
 FORMAT_3 = 3
 """Adds everything that the format 2 schema fixture does not list, and keeps the start
 of a running resource through probes and cleanups."""
-FORMAT = FORMAT_3
+FORMAT_4 = 4
+"""Adds everything that the format 3 schema fixture does not list."""
+FORMAT = FORMAT_4
 """The newest format that this version reads and writes."""
-_NEWEST_FORMAT = {"0.1.0": FORMAT_1, "0.2.0": FORMAT_2}
+_NEWEST_FORMAT = {"0.1.0": FORMAT_1, "0.2.0": FORMAT_2, "0.3.0": FORMAT_3}
 """The newest format of each earlier release."""
 
 
@@ -37,7 +39,12 @@ def can_read(version: str, number: int) -> bool:
 def with_format(state: Replicated, number: int) -> Replicated:
     """Return the state with its log format raised to `number`."""
     number = max(state.format, number)
-    return replace(state, format=number, excludes_format_2=number >= FORMAT_3)
+    return replace(
+        state,
+        format=number,
+        excludes_format_2=number >= FORMAT_3,
+        excludes_format_3=number >= FORMAT_4,
+    )
 
 
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:

@@ -106,6 +106,8 @@ class Replicated:
     unloaded_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """By `history_key`, the secrets that changed after the resource was started or
     reloaded (format 3)."""
+    excludes_format_3: bool = False
+    """Set from format 4 on, to stop version 0.3.0 as `excludes_format_2` does 0.2.0."""
 
     @property
     def awaits_confirmation(self) -> bool:

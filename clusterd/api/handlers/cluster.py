@@ -316,7 +316,12 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
     author, wall = context.request.author, context.backend.now_wall()
     await context.commit(
         Finalize(
-            format=FORMAT, version=own, author=author, wall=wall, excludes_format_2=True
+            format=FORMAT,
+            version=own,
+            author=author,
+            wall=wall,
+            excludes_format_2=True,
+            excludes_format_3=True,
         )
     )
     await reload_agent_metadata(context)

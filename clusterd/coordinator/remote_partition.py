@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable
 from itertools import islice
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.cluster import ClusterState, Scope
 from clusterd.model.configuration import Configuration
@@ -16,7 +17,6 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import primitives_of
 from clusterd.model.transition import Transition
-from clusterd.policy.live.fencing import is_surely_stopped
 from clusterd.policy.remotes.hosting import Hosting
 from clusterd.policy.remotes.independence import dependencies_of
 from clusterd.policy.remotes.slices import (
@@ -237,7 +237,7 @@ class RemotePartition:
                 if each.state is MemberState.ONLINE and self.is_separate(each.name)
                 for part in parts
                 if (history := state.status.of(each.name, part)) is not None
-                if not is_surely_stopped(history)
+                if may_be_active(history)
             )
             yield from islice(running, 1)
 

@@ -1,10 +1,9 @@
 """Decide from one node's operation history if a resource may be active or promoted.
 
-These checks keep an exclusive resource from running twice, so they are pessimistic: a
-resource counts as stopped only if the node's last result says so.
+The at-most-once rule (`model.at_most_once`) rests on these checks, so they are
+pessimistic: a resource counts as stopped only if the node's last result says so.
 """
 
-from clusterd.model.promotion import Promotion
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
 
@@ -40,28 +39,6 @@ def may_be_promoted(history: NodeHistory | None) -> bool:
     changes = any(each.operation in ("promote", "demote") for each in history.pending)
     seen = any(each.code in PROMOTED_CODES for each in history.monitors.values())
     return changes or seen or _left_promoted(history.last)
-
-
-def prevents_promotion(history: NodeHistory | None, last: Promotion | None) -> bool:
-    """Tell whether an instance counts against its clone's limit of promoted ones."""
-    return may_be_promoted(history) and not is_crashed_primary(history, last)
-
-
-def is_crashed_primary(history: NodeHistory | None, last: Promotion | None) -> bool:
-    """Tell whether this is a primary that is down, although its stop has failed.
-
-    Agents refuse to stop a primary that has crashed. A former one was released before
-    its successor was promoted, and no probe has found it running as a primary since.
-    The last one was killed after the failed stop, which must be what releases it.
-    """
-    if history is None or history.last is None or last is None:
-        return False
-    stop = history.last
-    if stop.operation != "stop" or not stop.is_failure:
-        return False
-    if history.node == last.node:
-        return last.has_crashed and last.ends_by_kill and stop.outcome is Outcome.DONE
-    return history.node in last.outdated and history.node not in last.still_promoted
 
 
 def _left_promoted(last: OperationResult) -> bool:

@@ -1,8 +1,10 @@
 """Decide from operation results where a resource is, or may be, active."""
 
-from clusterd.model.activity import PROMOTED_CODES, may_be_active, prevents_promotion
-from clusterd.model.exclusive import activating_operation, release_in_force
-from clusterd.model.membership import MemberState
+from functools import partial
+
+from clusterd.model.activity import PROMOTED_CODES, may_be_active
+from clusterd.model.at_most_once import AtMostOnce
+from clusterd.model.exclusive import activating_operation
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.result import ExitCode
@@ -36,17 +38,6 @@ def is_active(history: NodeHistory | None) -> bool:
     if last.operation == "monitor":
         return last.code in (ExitCode.SUCCESS, ExitCode.PROMOTED, ExitCode.DEGRADED)
     return last.operation not in ("stop", "migrate_to") and not last.is_failure
-
-
-def has_migrated_to(history: NodeHistory | None, node: NodeName) -> bool:
-    """Tell whether a live migration to `node` succeeded on the source.
-
-    The source is stopped once the resource has arrived.
-    """
-    if history is None or history.last is None or history.pending:
-        return False
-    last = history.last
-    return (last.operation, last.peer) == ("migrate_to", node) and not last.is_failure
 
 
 def is_promoted(history: NodeHistory | None) -> bool:
@@ -84,44 +75,11 @@ def instance_primitives(
     return known[:1]
 
 
-def promoted_elsewhere(
-    state: Replicated, name: ResourceName, node: NodeName
-) -> tuple[NodeName, ...]:
-    """Return the nodes other than `node` where `name` may be promoted."""
-    top = state.configuration.top_of(name)
-    last = None if top is None else state.status.promotion_of(top.name)
-    return tuple(
-        member.name
-        for member in hosts_of(state, name)
-        if member.name != node
-        and member.state in (MemberState.ONLINE, MemberState.LOST)
-        and prevents_promotion(history := state.status.of(member.name, name), last)
-        and release_in_force(state.configuration, name, history) not in member.cleared
+def at_most_once(state: Replicated) -> AtMostOnce:
+    """Return the at-most-once rule for the replicated state."""
+    return AtMostOnce(
+        configuration=state.configuration,
+        status=state.status,
+        log_format=state.format,
+        hosts=partial(hosts_of, state),
     )
-
-
-def active_elsewhere(
-    state: Replicated, name: ResourceName, node: NodeName, *, arrives: bool = False
-) -> NodeName | None:
-    """Return a node other than `node` where `name` may be active, or None.
-
-    `arrives`: this is a live migration, so the source node is ignored. A member that
-    was never probed counts, unless it is a remote member that may not run the resource.
-    Offline and pending members do not, nor does a lost member that is cleared of the
-    resource's release class.
-    """
-    for member in hosts_of(state, name):
-        if member.name == node or member.state in (
-            MemberState.OFFLINE,
-            MemberState.PENDING,
-        ):
-            continue
-        history = state.status.of(member.name, name)
-        if history is not None and not may_be_active(history):
-            continue
-        if arrives and has_migrated_to(history, node):
-            continue
-        release = release_in_force(state.configuration, name, history)
-        if release not in member.cleared:
-            return member.name
-    return None

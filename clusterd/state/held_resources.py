@@ -7,8 +7,8 @@ The node uses these functions to instruct its guard, and the coordinator uses th
 decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
-from clusterd.model.activity import may_be_active
-from clusterd.model.exclusive import is_unleased, release_in_force
+from clusterd.model.at_most_once import held_class
+from clusterd.model.exclusive import is_unleased
 from clusterd.model.fence_hosts import may_target
 from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, WatchdogCaveat
@@ -42,10 +42,7 @@ def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Rele
     names |= {history_name(each.instance) for each in status.histories_on(node)}
     found: dict[ResourceName, Release] = {}
     for name in sorted(names):
-        history = status.of(node, name)
-        if history is not None and not may_be_active(history):
-            continue  # The common case; this runs on every change.
-        release = release_in_force(state.configuration, name, history)
+        release = held_class(configuration, name, status.of(node, name))
         if release is not None:
             found[name] = release
     return found

@@ -8,15 +8,14 @@ on another node, and nothing is placed on a remote member that no constraint sel
 from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
-from clusterd.model.exclusive import release_of
+from clusterd.model.at_most_once import STARTS
 from clusterd.model.history import Decision, HistoryEntry
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName, history_name
+from clusterd.model.names import history_name
 from clusterd.model.remote_placement import placement_refusal
-from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
-from clusterd.state.activity import active_elsewhere, promoted_elsewhere
+from clusterd.state.activity import at_most_once
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import append_history, entry
@@ -31,8 +30,7 @@ CHANGES = frozenset(
 )
 REJECTED = "rejected"
 """The kind of history entry for a plan whose first operations were all dropped."""
-_STARTS = frozenset({"start", "migrate_from"})
-_PLACING = frozenset({*_STARTS, "promote", RELOAD})
+_PLACING = frozenset({*STARTS, "promote", RELOAD})
 
 
 def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
@@ -103,50 +101,14 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
         )
         if refusal is not None:
             return refusal[0]
-    if operation.operation not in (*_STARTS, "promote"):
+    if operation.operation not in (*STARTS, "promote"):
         return None
     if state.awaits_confirmation:
         return "the restore from a backup is not confirmed"
     if operation.operation == "promote" and is_outdated(state, name, member.name):
         return f"{member.name} is a former primary whose data may be outdated"
-    return _check_exclusive(state, operation)
-
-
-def _check_exclusive(state: Replicated, operation: Operation) -> str | None:
-    """Return why the operation could run or promote the resource twice, or None."""
-    name = history_name(operation.instance)
-    if release_of(state.configuration, name) is None:
-        return None
-    top = state.configuration.top_of(name)
-    if isinstance(top, Clone) and operation.operation == "promote":
-        return _check_promoted_max(state, top, operation)
-    is_one_of_many = isinstance(top, Clone) and not top.copies and top.maximum != 1
-    if is_one_of_many or operation.operation == "promote":
-        return None
-    arrives = operation.operation == "migrate_from"
-    other = active_elsewhere(state, name, operation.node, arrives=arrives)
-    return None if other is None else f"{name} may still be active on {other}"
-
-
-def _check_promoted_max(
-    state: Replicated, clone: Clone, operation: Operation
-) -> str | None:
-    """Return why a promotion could exceed `promoted-max`, or None."""
-    name = history_name(operation.instance)
-    others = [
-        *promoted_elsewhere(state, name, operation.node),
-        # Another named instance may be promoted on the same node.
-        *(
-            node
-            for each in clone.copies
-            if each.name != name
-            for node in promoted_elsewhere(state, each.name, NodeName(""))
-        ),
-    ]
-    maximum = 1 if clone.promoted_maximum is None else clone.promoted_maximum
-    if len(others) < maximum:
-        return None
-    return f"{name} may be promoted on {', '.join(others)}"
+    conflict = at_most_once(state).conflict(operation.operation, name, member.name)
+    return None if conflict is None else conflict.text
 
 
 def _is_already_pending(history: NodeHistory, operation: Operation) -> bool:

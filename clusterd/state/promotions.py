@@ -7,6 +7,7 @@ that: its data and its promotion score are from the time when it was the primary
 from dataclasses import replace
 
 from clusterd.model.activity import may_be_promoted
+from clusterd.model.at_most_once import is_only_processes
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL, configured_on_fail
 from clusterd.model.configuration import Configuration
@@ -24,7 +25,7 @@ from clusterd.model.resource import Clone, Release, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import instance_primitives, is_active, is_promoted
-from clusterd.state.formats import FORMAT_3
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.replicated import Replicated
 
 _RUNNING_PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
@@ -100,7 +101,7 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
         found = (e for e in last.outdated if _is_still_promoted(state, clone, last, e))
         last = replace(last, still_promoted=tuple(found))
     if not primaries:
-        return last and _with_crash(state, clone, last)
+        return last and _with_class(state, clone, _with_crash(state, clone, last))
     if last is None or last.node not in primaries:
         last = Promotion(
             clone=clone.name,
@@ -110,8 +111,12 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
             still_promoted=() if last is None else last.still_promoted,
             ends_by_kill=last is not None and last.ends_by_kill,
         )
+    last = _with_class(state, clone, last)
     if not _is_healthy(primary := instances[last.node]):
         return _with_crash(state, clone, last)
+    if state.format < FORMAT_4:
+        ends = all(_ends_by_kill(state.configuration, each) for each in primary)
+        last = replace(last, ends_by_kill=ends)
     return replace(
         last,
         outdated=tuple(
@@ -119,7 +124,6 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
             for e in last.outdated
             if not (e in instances and _is_replica(instances[e]))
         ),
-        ends_by_kill=all(_ends_by_kill(state.configuration, each) for each in primary),
         has_crashed=False,
     )
 
@@ -138,7 +142,17 @@ def _with_crash(state: Replicated, clone: Clone, last: Promotion) -> Promotion:
     return last
 
 
+def _with_class(state: Replicated, clone: Clone, last: Promotion) -> Promotion:
+    """Record the last primary's release class; a probe would replace its evidence."""
+    if state.format < FORMAT_4:
+        return last
+    histories = (state.status.of(last.node, each.name) for each in primitives_of(clone))
+    known = {is_only_processes(each) for each in histories if each is not None} - {None}
+    return replace(last, ends_by_kill=all(known)) if known else last
+
+
 def _ends_by_kill(configuration: Configuration, history: NodeHistory) -> bool:
+    """Infer from the configuration that a failed stop kills it (log format 3)."""
     name = history_name(history.instance)
     primitive = configuration.primitive(name)
     stops = (e for e in (primitive.operations if primitive else ()) if e.name == "stop")

@@ -113,7 +113,7 @@ def _status_document(
     }
     # Without quorum nothing recovers, and a problem says so.
     if local.has_quorum and (
-        waits := wait_documents(replicated, local.overdue, operations)
+        waits := wait_documents(replicated, local.overdue, operations, resources)
     ):
         document["waits"] = waits
     return document

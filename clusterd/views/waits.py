@@ -6,14 +6,18 @@ that do not respond.
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from clusterd.model.at_most_once import Conflict, Holder
 from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
-from clusterd.state.documents import OperationDocument, WaitDocument
+from clusterd.model.resource import Clone, Resource, primitives_of
+from clusterd.state.activity import at_most_once, is_active, is_promoted
+from clusterd.state.documents import OperationDocument, ResourceDocument, WaitDocument
 from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.operations import REJECTED
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import wants_promotion
 
 _HELPER_TEXTS = {
     Helper.PLANNER: "a plan from the scheduler process (planner) on {}",
@@ -26,8 +30,9 @@ def wait_documents(
     state: Replicated,
     overdue: Mapping[NodeName, frozenset[Helper]],
     operations: Sequence[OperationDocument],
+    resources: Sequence[ResourceDocument],
 ) -> list[WaitDocument]:
-    """Return the waits: helpers first, then lost nodes, then pending operations."""
+    """Return the waits: helpers, lost nodes, other holders, pending operations."""
     found: list[WaitDocument] = [
         {"kind": helper.value, "node": node, "text": text.format(node)}
         for helper, text in _HELPER_TEXTS.items()
@@ -36,6 +41,7 @@ def wait_documents(
     ]
     for member in state.members:
         found += _member_waits(state, member)
+    found += _holder_waits(state, resources)
     return [*found, *_operation_waits(operations), *_rejected_plan(state)]
 
 
@@ -70,6 +76,55 @@ def _member_waits(state: Replicated, member: Member) -> Iterator[WaitDocument]:
             yield {"kind": "confirmation", "node": node, "text": text}
     if state.fencings and state.fencing_of(node) is not None:
         yield {"kind": "fencing", "node": node, "text": f"the fencing of {node}"}
+
+
+def _holder_waits(
+    state: Replicated, documents: Sequence[ResourceDocument]
+) -> Iterator[WaitDocument]:
+    """Yield the online nodes for which the at-most-once rule holds something back.
+
+    Lost nodes and pending operations have waits of their own.
+    """
+    alike: dict[tuple[NodeName, str, str], list[str]] = {}
+    for top, document in zip(state.configuration.resources, documents, strict=True):
+        for conflict in _conflicts(state, top, document):
+            role = "not promoted" if conflict.is_promotion else "stopped"
+            for each in conflict.holders:
+                is_online = each.member.state is MemberState.ONLINE
+                if is_online and not each.is_pending and not _is_well(each, conflict):
+                    key = (each.member.name, role, each.reason)
+                    alike.setdefault(key, []).append(each.name)
+    for (node, role, reason), found in alike.items():
+        names = list(dict.fromkeys(found))
+        verb = "is" if len(names) == 1 else "are"
+        text = f"proof that {abbreviate(names)} {verb} {role} on {node} ({reason})"
+        yield {"kind": "confirmation", "node": node, "text": text}
+
+
+def _conflicts(
+    state: Replicated, top: Resource, document: ResourceDocument
+) -> Iterator[Conflict]:
+    """Yield what prevents the starts and promotions that a resource still lacks."""
+    if document["state"] == "unmanaged" or not document["expected"]:
+        return
+    operations = ["start"] if document["running"] < document["expected"] else []
+    if isinstance(top, Clone) and top.promotable and document["running"]:
+        operations += ["promote"] if wants_promotion(top, state) else []
+    for operation in operations:
+        for part in primitives_of(top):
+            conflict = at_most_once(state).conflict(operation, part.name, None)
+            if conflict is not None and (
+                sum(_is_well(e, conflict) for e in conflict.holders) < conflict.limit
+            ):
+                yield conflict
+
+
+def _is_well(holder: Holder, conflict: Conflict) -> bool:
+    """Tell whether a holder provides what the start or promotion would."""
+    history = holder.history
+    has_role = is_promoted(history) if conflict.is_promotion else is_active(history)
+    is_online = holder.member.state is MemberState.ONLINE
+    return is_online and has_role and history is not None and history.failure is None
 
 
 def _operation_waits(operations: Sequence[OperationDocument]) -> Iterator[WaitDocument]:

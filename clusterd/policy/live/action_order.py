@@ -60,6 +60,9 @@ def order_actions(context: DecisionContext) -> ActionOrder:
         inputs[action] = (*inputs[action], fencing)
     for action, stop in removed_orderings(context, tuple(inputs)):
         inputs[action] = (*inputs[action], stop)
+    exclusions = Exclusions(context, inputs)
+    for action, probe in exclusions.probe_orderings():
+        inputs[action] = (*inputs[action], probe)
     action_order = ActionOrder()
     for action, stop in conflict_orderings(context, tuple(inputs)):
         if action.task == "monitor" and _waits_for_its_turn(context, stop, inputs):
@@ -72,7 +75,7 @@ def order_actions(context: DecisionContext) -> ActionOrder:
             action_order.replacing[action] = Reason(text=text)
     ordered = _sort(context, inputs, action_order)
     ready = _RunnableFilter(
-        context=context, inputs=inputs, action_order=action_order
+        context=context, inputs=inputs, action_order=action_order, exclusions=exclusions
     ).select(ordered)
     _flatten(ready, inputs, action_order)
     return action_order
@@ -233,8 +236,8 @@ class _RunnableFilter:
     context: DecisionContext
     inputs: Inputs
     action_order: ActionOrder
+    exclusions: Exclusions
     pending: PendingOperations = field(init=False)
-    exclusions: Exclusions = field(init=False)
     carried: dict[Action, list[PendingOperation]] = field(default_factory=dict)
     """The pending operations that an action's successors must wait for."""
     behind: dict[Action, tuple[Action, ...]] = field(default_factory=dict)
@@ -242,7 +245,6 @@ class _RunnableFilter:
 
     def __post_init__(self) -> None:
         self.pending = PendingOperations(context=self.context)
-        self.exclusions = Exclusions(self.context, self.inputs)
 
     def select(self, ordered: list[Action]) -> list[Action]:
         """Return the runnable actions and placeholders, keeping their order."""

@@ -7,6 +7,7 @@ README lists them.
 from collections.abc import Iterator, Mapping, Set
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.cib import (
     Block,
@@ -50,7 +51,6 @@ from clusterd.policy.live.cib_rollouts import (
 )
 from clusterd.policy.live.fencing import (
     has_failed_over,
-    is_surely_stopped,
     may_fence,
     may_fence_for,
 )
@@ -271,5 +271,5 @@ def _instance_promotion_scores(
             continue
         for each in top.copies:
             history = state.status.of(node, each.name)
-            if history is not None and not is_surely_stopped(history):
+            if history is not None and may_be_active(history):
                 yield f"master-{each.name}", shared

@@ -9,6 +9,7 @@ progress becomes a pending entry.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD, AgentName
 from clusterd.model.cib import HistoryOp, HistoryResource, RecordedDigest
 from clusterd.model.names import ResourceName, history_name
@@ -16,7 +17,6 @@ from clusterd.model.resource import Primitive, Role
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.policy.history.record import OPERATION_ID
-from clusterd.policy.live.fencing import READ_ONLY_OPERATIONS, is_surely_stopped
 from clusterd.policy.live.notation import milliseconds
 
 CHANGED = "changed"
@@ -37,6 +37,7 @@ _HARD_ERRORS = frozenset(
     }
 )
 """Exit codes that are kept even if the agent could not be executed."""
+_READ_ONLY = ("monitor", "notify")
 _UUID = "clusterd"
 _CHANGES = ("start", "promote", "migrate_from")
 """The only pending operations that the scheduler treats as active (HIS-54)."""
@@ -190,11 +191,7 @@ class _HistoryWriter:
 
     def _pending(self, history: NodeHistory) -> Iterator[HistoryOp]:
         """Yield the entries of the pending changes."""
-        changes = [
-            each
-            for each in history.pending
-            if each.operation not in READ_ONLY_OPERATIONS
-        ]
+        changes = [each for each in history.pending if each.operation not in _READ_ONLY]
         if changes and not _may_have_started(history, changes):
             yield self._assumed_start(history, changes[0])
         for number, dispatched in enumerate(changes):
@@ -265,7 +262,7 @@ def _is_state_known(history: NodeHistory) -> bool:
 def _may_have_started(history: NodeHistory, changes: list[Operation]) -> bool:
     starting = any(each.operation in _CHANGES for each in changes)
     known = _is_state_known(history)
-    return starting or (known and not is_surely_stopped(replace(history, pending=())))
+    return starting or (known and may_be_active(replace(history, pending=())))
 
 
 def _synthetic_result(

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from clusterd.model.at_most_once import AtMostOnce, is_excluded
 from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import LeaseLossPolicy, lease_loss_policies
 from clusterd.model.membership import Member, MemberState
@@ -12,7 +13,7 @@ from clusterd.model.rollout import Rollout, primitive_places
 from clusterd.model.status import NodeHistory
 from clusterd.policy.decide import Decision
 from clusterd.policy.digest import resolve_primitive
-from clusterd.policy.live.fencing import awaits_proof, is_excluded, may_fence, may_hold
+from clusterd.policy.live.fencing import awaits_proof, may_fence
 from clusterd.policy.live.instance_names import instance_names
 from clusterd.policy.live.remote_members import RemoteMembers, remote_members
 from clusterd.policy.world.node import Node
@@ -37,6 +38,7 @@ class DecisionContext:
 
     state: ClusterState
     decision: Decision
+    at_most_once: AtMostOnce = field(init=False)
     names: dict[Resource, InstanceName] = field(init=False)
     remotes: RemoteMembers = field(init=False)
     members: dict[NodeName, Member] = field(init=False)
@@ -50,6 +52,7 @@ class DecisionContext:
 
     def __post_init__(self) -> None:
         tops = self.state.configuration.resources
+        self.at_most_once = AtMostOnce.of(self.state)
         self.remotes = remote_members(self.state)
         self.names = instance_names(self.state, self.world, self.remotes.independent)
         self.members = {each.name: each for each in self.state.members}
@@ -111,14 +114,17 @@ class DecisionContext:
             member is not None
             and self.is_fenced_while_online(node)
             and any(
-                may_hold(self.state, base_name(e), member) for e in resource.leaves()
+                self.at_most_once.may_hold(base_name(e), member)
+                for e in resource.leaves()
             )
         )
 
     def is_excluded(self, leaf: Resource, node: Node) -> bool:
         """Tell whether `node` is a remote member on which `leaf` may not run."""
         member = self.members.get(NodeName(node.name))
-        return member is not None and is_excluded(self.state, base_name(leaf), member)
+        return member is not None and is_excluded(
+            self.state.configuration, self.state.status, member, base_name(leaf)
+        )
 
     def may_be_on(self, resource: Resource, node: Node) -> bool:
         """Tell whether any part of `resource` may run on `node`, or has run there."""

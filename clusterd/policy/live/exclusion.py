@@ -1,18 +1,17 @@
-"""Hold back the starts and promotions that the log's at-most-once check would reject.
+"""Hold back the starts and promotions that the at-most-once rule would reject.
 
-The scheduler is less cautious than that check (`state.operations`): it takes an
+The scheduler is less cautious than that rule (`model.at_most_once`): it takes an
 instance whose demotion failed for unpromoted, and an ignored failed stop for a stop.
-Nor does it order a promotion after a probe that is already running on another node.
+Nor does it order a promotion after a probe on another node.
 """
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from clusterd.model.activity import may_be_active, prevents_promotion
+from clusterd.model.at_most_once import Conflict, Holder
 from clusterd.model.membership import MemberState
-from clusterd.model.names import ResourceName, history_name
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.reason import Reason
-from clusterd.model.status import NodeHistory
 from clusterd.policy.live.context import DecisionContext, base_name
 from clusterd.policy.world.action import Action
 
@@ -26,35 +25,61 @@ class Exclusions:
 
     context: DecisionContext
     actions: Collection[Action]
-    _settled: set[tuple[ResourceName, str]] = field(init=False)
-    """The primitives and nodes whose state the transition changes or finds out."""
+    _settling: dict[tuple[ResourceName, str], Action] = field(init=False)
+    """An action that changes or finds out the state of a primitive on a node."""
 
     def __post_init__(self) -> None:
-        self._settled = {
-            (base_name(each.resource), each.node.name)
+        self._settling = {
+            (base_name(each.resource), each.node.name): each
             for each in self.actions
             if each.resource is not None and each.node is not None
             if each.task in _SETTLING or each.is_probe
             if not each.pseudo or self.context.needs_fencing(each.node)
         }
 
+    def probe_orderings(self) -> list[tuple[Action, Action]]:
+        """Return each promotion, or its notification, with the probes that it needs."""
+        if not any(each.is_probe for each in self._settling.values()):
+            return []
+        return [
+            (action, probe)
+            for action in self.actions
+            if self._announced(action).task == "promote"
+            if (conflict := self._conflict(action)) is not None
+            for each in conflict.holders
+            if (probe := self._settling.get((each.name, each.member.name))) is not None
+            if probe.is_probe
+        ]
+
     def reason(self, action: Action) -> Reason | None:
         """Return why the log would reject `action` whatever is pending, or None."""
-        action = self._announced(action)
-        others, limit = self._conflicts(action)
-        nodes = [each.node for each in others if not each.pending]
-        if action.resource is None or not nodes or len(nodes) < limit:
-            return None
-        name = base_name(action.resource)
-        state = "promoted" if action.task == "promote" else "active"
-        return Reason(text=f"{name} may still be {state} on {', '.join(nodes)}")
+        conflict = self._unresolved(action)
+        lasting = conflict and conflict.without(lambda each: each.is_pending)
+        return None if lasting is None else Reason(text=lasting.text)
 
     def awaited(self, action: Action) -> list[tuple[ResourceName, str]]:
         """Return where operations are pending until which the log rejects `action`."""
-        others, limit = self._conflicts(self._announced(action))
-        if len(others) < limit:
-            return []
-        return [(history_name(e.instance), e.node) for e in others if e.pending]
+        conflict = self._unresolved(action)
+        holders = () if conflict is None else conflict.holders
+        return [(each.name, each.member.name) for each in holders if each.is_pending]
+
+    def _unresolved(self, action: Action) -> Conflict | None:
+        """Return the conflict of `action` that this transition does not resolve."""
+        conflict = self._conflict(action)
+        return conflict and conflict.without(self._is_resolved)
+
+    def _conflict(self, action: Action) -> Conflict | None:
+        action = self._announced(action)
+        if action.pseudo or action.resource is None or action.node is None:
+            return None
+        name, node = base_name(action.resource), NodeName(action.node.name)
+        return self.context.at_most_once.conflict(action.task, name, node)
+
+    def _is_resolved(self, holder: Holder) -> bool:
+        member = holder.member
+        if member.state is MemberState.LOST:  # The action waits for its fencing.
+            return self.context.at_most_once.may_hold(holder.name, member)
+        return not holder.is_pending and (holder.name, member.name) in self._settling
 
     def _announced(self, action: Action) -> Action:
         """Return the promotion that a notification announces, or else `action`.
@@ -73,44 +98,3 @@ class Exclusions:
             if each.task == "promote" and each in self.actions
         )
         return next(promotions, action)
-
-    def _conflicts(self, action: Action) -> tuple[list[NodeHistory], int]:
-        """Return the instances that count against `action`, and their limit."""
-        is_checked = action.task in ("start", "promote") and not action.pseudo
-        if not is_checked or action.resource is None or action.node is None:
-            return [], 1
-        name, node = base_name(action.resource), action.node.name
-        policy = self.context.loss_policies.get(name)
-        if policy is None or policy.proof is None:
-            return [], 1
-        clone = self.context.clones.get(name)
-        if action.task == "promote" and clone is not None:
-            names = [each.name for each in clone.copies] or [name]
-            last = self.context.state.status.promotion_of(clone.name)
-            others = [
-                each
-                for other in names
-                for each in self._left(other, lambda e: prevents_promotion(e, last))
-                if (other, each.node) != (name, node)
-            ]
-            limit = clone.promoted_maximum
-            return others, 1 if limit is None else limit
-        if clone is None or clone.copies or clone.maximum == 1:
-            return [e for e in self._left(name, may_be_active) if e.node != node], 1
-        return [], 1
-
-    def _left(
-        self, name: ResourceName, holds: Callable[[NodeHistory], bool]
-    ) -> Iterator[NodeHistory]:
-        """Yield the histories on online nodes for which `holds` is true.
-
-        Those that the transition can change at once are left out.
-        """
-        status = self.context.state.status
-        for node in status.nodes_with(name):
-            history, member = status.of(node, name), self.context.members.get(node)
-            if history is None or not holds(history):
-                continue
-            is_online = member is not None and member.state is MemberState.ONLINE
-            if is_online and (history.pending or (name, node) not in self._settled):
-                yield history

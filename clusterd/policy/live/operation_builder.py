@@ -6,7 +6,6 @@ Parameters, options and timeouts are the scheduler's resolved values (INP-85, IN
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from clusterd.model.activity import is_crashed_primary
 from clusterd.model.agent import RELOAD
 from clusterd.model.cib import Op
 from clusterd.model.exclusive import ORPHAN_POLICY
@@ -236,20 +235,15 @@ def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
 
 def _without_crashed(context: DecisionContext, action: Action) -> dict[str, str]:
     """List crashed primaries as inactive: agents wait for the active ones."""
-    tables, status = dict(action.notify_tables), context.state.status
+    tables = dict(action.notify_tables)
     clone = action.resource and context.clones.get(base_name(action.resource))
-    last = status.promotion_of(clone.name) if clone else None
-    if (
-        action.resource is None
-        or last is None
-        or not (last.outdated or last.has_crashed)
-    ):
+    if action.resource is None or clone is None or not clone.promotable:
         return tables
     crashed = {
         leaf.id
         for leaf in action.resource.top.leaves()
         for node in leaf.active
-        if is_crashed_primary(context.history(leaf, node), last)
+        if context.at_most_once.is_crashed_primary(context.history(leaf, node))
     }
     if not crashed:
         return tables

@@ -9,12 +9,12 @@ that proxy is back. The colocation still moves the address if the proxy cannot r
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.cluster import ClusterState
 from clusterd.model.constraint import Constraint, Order, OrderKind
 from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
-from clusterd.policy.live.fencing import is_surely_stopped
 
 
 def effective_constraints(state: ClusterState) -> Iterator[Constraint]:
@@ -57,7 +57,7 @@ def _is_down(history: NodeHistory | None) -> bool:
         return False
     if history.failure is not None:
         return history.failure.code is ExitCode.NOT_RUNNING
-    return is_surely_stopped(replace(history, pending=()))
+    return not may_be_active(replace(history, pending=()))
 
 
 def _is_up(history: NodeHistory | None) -> bool:

@@ -3,11 +3,11 @@
 from collections import Counter
 from collections.abc import Iterable
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.remote_placement import RemotePlacement
 from clusterd.model.status import Status
-from clusterd.policy.live.fencing import is_surely_stopped
 from clusterd.policy.remotes.independence import dependencies_of
 
 
@@ -33,7 +33,7 @@ class Hosting:
                 name = top.name
             elif history.started is None or not history.started.exclusive:
                 continue
-            if name not in found and not is_surely_stopped(history):
+            if name not in found and may_be_active(history):
                 found |= {name}
         return found
 

@@ -11,6 +11,7 @@ from clusterd.model.transition import ActionKind, Transition
 from clusterd.node.machine import NodeMachine
 from clusterd.policy.plan import plan
 from clusterd.state.command import Intend, SetHold
+from clusterd.views.resources import resource_document
 from clusterd.views.waits import wait_documents
 from tests.unit.coordinator.test_remote_scheduling import TEXT, settled
 from tests.unit.node.harness import World, three_with_vip
@@ -53,6 +54,11 @@ def test_repeated_rejections_delay_the_next_plan_and_log_the_reason() -> None:
         assert any(isinstance(each, Plan) for each in later) is is_planned
 
 
+def waits(state):
+    resources = [resource_document(e, state) for e in state.configuration.resources]
+    return wait_documents(state, {}, [], resources)
+
+
 def test_rejected_plan_waits_for_a_change_and_is_not_recorded_as_decided() -> None:
     site = settled(TEXT, remotes=0)
     (holder,) = site.places("vip")
@@ -73,12 +79,12 @@ def test_rejected_plan_waits_for_a_change_and_is_not_recorded_as_decided() -> No
     assert [e for e in site.log.state.history if e.kind == "decided"] == [
         e for e in history if e.kind == "decided"
     ]
-    (wait,) = wait_documents(site.log.state, {}, [])
+    (wait,) = waits(site.log.state)
     assert wait["text"].endswith(f"rejected: vip may still be active on {holder})")
     site.planner = lambda request: plan(request.state)
     site.commit(SetHold(hold=replace(standby, message="again")))
     assert site.settle().places("vip") not in ([], [holder])
-    assert not wait_documents(site.log.state, {}, [])
+    assert not waits(site.log.state)
 
 
 def _later(machine: NodeMachine, now: float) -> Context:

@@ -11,7 +11,7 @@ from clusterd.daemon.monitoring.metrics import Metrics
 from clusterd.model.names import ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.safety.timing import FAST, REMOTE
-from clusterd.state.activity import active_elsewhere
+from clusterd.state.activity import at_most_once
 from clusterd.state.command import Finalize, SetHold
 from clusterd.state.documents import StatusDocument
 from clusterd.state.formats import FORMAT
@@ -105,7 +105,9 @@ def test_unprobed_remote_member_blocks_only_what_may_run_there(
 ) -> None:
     fleet = Fleet(1, VIP_ON_REMOTES if is_selected else "")
 
-    assert (active_elsewhere(fleet.state, VIP, N1) == "c0000") is is_selected
+    conflict = at_most_once(fleet.state).conflict("start", VIP, N1)
+    holders = [each.member.name for each in conflict.holders] if conflict else []
+    assert holders == (["c0000"] if is_selected else [])
     assert (VIP in held_resources(fleet.state, fleet.remotes[0])) is is_selected
 
 

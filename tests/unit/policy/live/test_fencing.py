@@ -4,13 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Meta, OnDoubt, Release, Resource
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation
-from clusterd.policy.live.fencing import awaits_proof, is_surely_stopped
+from clusterd.policy.live.fencing import awaits_proof
 from clusterd.policy.plan import plan
 from tests.unit.policy.cluster import (
     Cluster,
@@ -132,7 +133,7 @@ def test_only_a_stop_or_probe_result_proves_a_resource_stopped(
     *,
     stopped: bool,
 ) -> None:
-    assert is_surely_stopped(history) is stopped
+    assert may_be_active(history) is not stopped
 
 
 def two_lost() -> Cluster:

@@ -87,5 +87,5 @@ class ActiveParameters:
             timeout=EVENT_MONITOR_TIMEOUT,
             start_delay=0.0,
             expected=_PROMOTED if promoted else 0,
-            meta=last.identity,
+            meta=last.clone_meta,
         )

@@ -1,5 +1,7 @@
 """The exit code that an event-triggered monitor expects."""
 
+from dataclasses import replace
+
 from clusterd.executor.active_parameters import ActiveParameters
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.status import Operation
@@ -46,3 +48,11 @@ def test_demoted_instance_is_expected_unpromoted() -> None:
     watch = operation("monitor", interval=10.0, expected=8)
 
     assert expects(*promoted, watch, operation("demote")) == 0
+
+
+def test_event_monitor_gets_the_meta_attributes_of_an_anonymous_clone() -> None:
+    clone = {"clone_max": "3", "master_max": "1", "globally_unique": "false"}
+    inventory = ActiveParameters()
+    inventory.record(replace(operation("start"), meta={**clone, "on_fail": "block"}))
+
+    assert inventory.event_monitor(DB).meta == clone

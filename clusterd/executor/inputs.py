@@ -80,6 +80,11 @@ class AgentExited:
     evidence: Release | None = None
     """For `RunAgent.inspect`: the release class that this node can enforce."""
     evidence_detail: str = ""
+    leftovers: tuple[str, ...] | None = None
+    """After a `leased` stop: what the host still has of the resource. None: the runner
+    did not look. It turns a successful stop that leaves something into a failure."""
+    removed: tuple[str, ...] | None = None
+    """For `RunAgent.forced`: what the runner ended by force. None: not known."""
 
     @property
     def was_started(self) -> bool:

@@ -279,7 +279,7 @@ class ExecutorMachine:
         if self._force_stops and may_be_forced(job, result):
             self._force_stop(queue, job, result)
             return
-        result = annotate_forced_stop(result, job.forced_by)
+        result = annotate_forced_stop(result, job.forced_by, exited.removed)
         if job.recurrence is not None:
             self._effects.append(CollectedAgent(run=exited.run))
         elif job.operation.operation in DEACTIVATING and not result.is_failure:

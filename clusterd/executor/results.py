@@ -14,6 +14,7 @@ from clusterd.model.status import Operation
 
 OUTPUT_MAX = 1024
 """Characters of a failed agent's output to store in the replicated log."""
+_DEGRADED = (ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED)
 
 
 def result_of(
@@ -38,24 +39,35 @@ def result_of(
         duration=exited.duration,
         evidence=exited.evidence,
         evidence_detail=exited.evidence_detail,
+        leftovers=exited.leftovers,
     )
 
 
-def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
-    """Add to a stop's result why the resource was killed; `why` empty: it was not."""
+def annotate_forced_stop(
+    result: OperationResult, why: str, removed: tuple[str, ...] | None
+) -> OperationResult:
+    """Add to a repeated stop's result what force achieved; `why` empty: none was used.
+
+    `why` is the failure of the first stop, and `removed` as in `AgentExited`.
+    """
     if not why:
         return result
-    if result.is_failure:
-        cause = result.reason or f"exit {result.code.value}"
-        return replace(
-            result,
-            reason=f"{cause}; the stop still fails after the resource's"
-            " processes were killed",
-        )
-    return replace(
-        result,
-        reason=f"the resource's processes were killed because its stop failed: {why}",
-    )
+    if removed is None:
+        force = "tried to kill the resource's processes"
+    elif removed:
+        force = f"ended {', '.join(removed)} by force"
+    elif result.leftovers:
+        force = "could end nothing by force"
+    else:
+        force = "found nothing to kill"
+    if not result.is_failure:
+        reason = f"the stop succeeded after the node {force}; it had failed: {why}"
+        return replace(result, reason=reason)
+    cause = result.reason or f"exit {result.code.value}"
+    reason = f"{cause}; the stop still fails after the node {force}"
+    if unnamed := [each for each in result.leftovers or () if each not in cause]:
+        reason += f"; still present: {', '.join(unnamed)}"
+    return replace(result, reason=reason)
 
 
 def result_without_agent(
@@ -110,7 +122,13 @@ def _verdict(operation: Operation, exited: AgentExited) -> AgentResult:
     if exited.signal is not None:
         return interpret_exit(operation, -exited.signal, exited.stderr)
     status = exited.status if exited.status is not None else 1
-    return interpret_exit(operation, status, exited.stderr)
+    found = interpret_exit(operation, status, exited.stderr)
+    if operation.operation == "stop" and found.code in _DEGRADED:
+        # Elsewhere these codes count as success, but a stop must not leave it running.
+        reason = f"exit {status}: the agent reports that the resource is still running"
+        reason += f" ({found.reason})" if found.reason else ""
+        return replace(found, code=ExitCode.GENERIC_ERROR, reason=reason)
+    return found
 
 
 def _output_tail(exited: AgentExited) -> str:

@@ -410,4 +410,6 @@ def _exited(message: protocol.Exited) -> AgentExited:
         wall=message.wall,
         evidence=Release(message.evidence) if message.evidence else None,
         evidence_detail=message.evidence_detail,
+        leftovers=message.leftovers,
+        removed=message.removed,
     )

@@ -112,6 +112,12 @@ class Exited:
     inspected."""
     evidence_detail: str = ""
     """What was found, for operators: `unit web.service`, `192.0.2.9 on eth0`."""
+    leftovers: tuple[str, ...] | None = None
+    """After a `leased` stop, whatever its outcome: what the host still has of the
+    resource, in words. None: the runner did not look, or could not."""
+    removed: tuple[str, ...] | None = None
+    """For `Run.forced`: the processes and addresses that the runner ended by force.
+    None: not known."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -166,6 +172,9 @@ _VALIDATORS: dict[object, Callable[[object], bool]] = {
     float | None: lambda value: value is None or isinstance(value, int | float),
     tuple[str, ...]: lambda value: (
         isinstance(value, tuple) and all(isinstance(each, str) for each in value)
+    ),
+    tuple[str, ...] | None: lambda value: (
+        value is None or _VALIDATORS[tuple[str, ...]](value)
     ),
     tuple[int, ...]: lambda value: (
         isinstance(value, tuple) and all(isinstance(each, int) for each in value)

@@ -8,6 +8,8 @@ from clusterd.model.resource import Release
 
 NOTICED = "noticed"
 """The id suffix of a monitor that the executor ran because of an event."""
+LEFTOVERS_MAX = 8
+"""The entries of `OperationResult.leftovers`; the last one may count further ones."""
 
 
 class ExitCode(IntEnum):

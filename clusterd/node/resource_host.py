@@ -41,7 +41,7 @@ from clusterd.node.operations import OperationInbox
 from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.lease import Voters
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_4
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 
@@ -246,6 +246,8 @@ class ResourceHost:
         result = replace(result, finished_wall=at)
         if state.format < FORMAT_2:
             result = replace(result, evidence=None, evidence_detail="")
+        if state.format < FORMAT_4:
+            result = replace(result, leftovers=None)
         result = fail_unleased_address(state, result)
         self._submit_result(result, self._now, self._executor.active_count)
 

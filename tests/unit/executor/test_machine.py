@@ -664,9 +664,9 @@ def test_failed_stop_is_retried_after_killing_the_resource() -> None:
     ]
     (result,) = bench.results
     assert not result.is_failure
-    assert (
-        result.reason
-        == "the resource's processes were killed because its stop failed: exit code 1"
+    assert result.reason == (
+        "the stop succeeded after the node tried to kill the resource's processes;"
+        " it had failed: exit code 1"
     )
 
 
@@ -693,10 +693,32 @@ def test_forced_stop_is_retried_only_once() -> None:
     (result,) = bench.results
     assert result.is_failure
     assert result.operation_id == "1"
-    assert (
-        "the stop still fails after the resource's processes were killed"
-        in result.reason
-    )
+    assert "the stop still fails" in result.reason
+
+
+@pytest.mark.parametrize(
+    ("removed", "leftovers", "text"),
+    [
+        ((), (), "found nothing to kill"),
+        (("process 7 (db)",), (), "ended process 7 (db) by force"),
+        (
+            (),
+            ("process 7 (db)",),
+            "could end nothing by force; still present: process 7 (db)",
+        ),
+        (None, None, "tried to kill the resource's processes"),
+    ],
+)
+def test_forced_stop_reports_what_was_killed_and_what_is_left(removed, leftovers, text):
+    bench = Bench()
+    bench.tell(Begin(operation=an_operation("1", "stop", exclusive=True)))
+    bench.tell(AgentExited(run="1", status=1, leftovers=("process 6 (db)",)))
+
+    bench.tell(AgentExited(run="1!", status=1, removed=removed, leftovers=leftovers))
+
+    (result,) = bench.results
+    assert result.leftovers == leftovers
+    assert result.reason == f"exit 1; the stop still fails after the node {text}"
 
 
 def test_on_fail_block_prevents_a_forced_stop() -> None:

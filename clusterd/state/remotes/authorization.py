@@ -11,6 +11,7 @@ from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.remote_placement import attribute_refusal
 from clusterd.model.result import (
+    LEFTOVERS_MAX,
     NOTICED,
     ExitCode,
     OperationResult,
@@ -26,6 +27,7 @@ from clusterd.state.command import (
     SetAttributes,
     SetHold,
 )
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply, not_safe
 
@@ -35,6 +37,7 @@ ATTRIBUTES_MAX = 32
 """Transient and private attributes of one remote member, deleted ones included."""
 TEXT_MAX = 1024
 """Characters of an attribute value, a message, or an agent's output."""
+_LEFTOVER_TEXT_MAX = 200
 _WALL_MAX = float(2**33)
 """A later Unix time is not a clock error, and could not be displayed."""
 _ATTRIBUTE_KINDS = (AttributeKind.TRANSIENT, AttributeKind.PRIVATE)
@@ -111,7 +114,7 @@ def _authorize_results(
     if any(each.node != member.name for each in results):
         return _forbidden(member, "report results of another node")
     kept = tuple(
-        _rebuild_result(operation, each)
+        _rebuild_result(operation, each, state.format)
         for each in results
         if (operation := _dispatched_operation(state, member, each)) is not None
     )
@@ -144,13 +147,20 @@ def _dispatched_operation(
     )
 
 
-def _rebuild_result(operation: Operation, claimed: OperationResult) -> OperationResult:
+def _rebuild_result(
+    operation: Operation, claimed: OperationResult, log_format: int
+) -> OperationResult:
     """Take only the outcome from the sender, and the rest from the operation."""
     code, reason = claimed.code, claimed.reason
     if code is ExitCode.NOT_CONFIGURED:
         # This code would stop the resource on all nodes.
         code = ExitCode.GENERIC_ERROR
         reason = reason or "the agent reported a configuration error (exit 6)"
+    leftovers = None
+    is_stop = operation.operation == "stop"
+    if is_stop and log_format >= FORMAT_4 and claimed.leftovers is not None:
+        named = claimed.leftovers[:LEFTOVERS_MAX]
+        leftovers = tuple(_printable(each, _LEFTOVER_TEXT_MAX) for each in named)
     return OperationResult(
         operation_id=operation.operation_id,
         node=operation.node,
@@ -168,6 +178,7 @@ def _rebuild_result(operation: Operation, claimed: OperationResult) -> Operation
         duration=_bounded_time(claimed.duration),
         evidence=claimed.evidence,
         evidence_detail=_printable(claimed.evidence_detail),
+        leftovers=leftovers,
     )
 
 

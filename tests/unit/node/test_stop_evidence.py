@@ -1,0 +1,67 @@
+"""What a node sees after a stop or a monitor reaches the log."""
+
+import pytest
+
+from clusterd.executor.inputs import AgentExited
+from clusterd.model.result import ExitCode
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import SetHold
+from clusterd.state.formats import FORMAT_3
+from tests.unit.node import harness
+from tests.unit.node.configured import running
+from tests.unit.node.harness import N1, N2, N3, one_vip
+from tests.unit.node.remote.site import R1, Site, placed
+
+APP = """
+nodes: {{n1: {{}}, n2: {{}}, n3: {{}}}}
+resources:
+  app: {{agent: "ocf:test:Echo", {more}}}
+constraints:
+  location: [{{resource: app, node: n1, score: 10}}]
+"""
+WORKER = ("process 7 (worker)",)
+
+
+def failed_stop(world, node, name, **exited):
+    """Let the stops of a resource end like this; return the result in the log."""
+    world.computers[node].faults[name, "stop"] = AgentExited(run="", **exited)
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=node)))
+    world.until(lambda: world.state(N2).status.of(node, name).failure is not None)
+    return world.state(N2).status.of(node, name).failure
+
+
+@pytest.mark.parametrize("leftovers", [WORKER, (), None])
+def test_leftovers_of_a_stop_that_timed_out_reach_the_log(leftovers):
+    world = running(APP.format(more=""))
+
+    result = failed_stop(world, N1, "app", timed_out=True, leftovers=leftovers)
+
+    assert result.leftovers == leftovers
+
+
+def test_leftovers_on_a_remote_member_reach_the_log():
+    site = Site(configuration=placed(one_vip().resources[0], R1))
+
+    result = failed_stop(site, R1, "vip", status=1, leftovers=("a\x1b[2J",) * 99)
+
+    assert result.leftovers == ("a [2J",) * 8
+
+
+def test_format_3_has_no_leftovers(monkeypatch):
+    monkeypatch.setattr(harness, "FORMAT", FORMAT_3)
+    world = running(APP.format(more=""))
+
+    assert failed_stop(world, N1, "app", status=1, leftovers=()).leftovers is None
+
+
+@pytest.mark.parametrize("status", [190, 191])
+def test_stop_that_reports_a_degraded_resource_has_failed(status):
+    world = running(APP.format(more="meta: {release: process}"))
+
+    result = failed_stop(world, N1, "app", status=status)
+
+    assert result.code is ExitCode.GENERIC_ERROR
+    assert "the agent reports that the resource is still running" in result.reason
+    assert not any(world.computers[each].active for each in (N2, N3))
+    del world.computers[N1].faults["app", "stop"]
+    world.until(lambda: any(world.computers[each].active for each in (N2, N3)))

@@ -152,6 +152,10 @@ class Computer:
     """Actions that fail and do nothing."""
     faults: dict[tuple[str, str], AgentExited] = field(default_factory=dict)
     """How an action ends instead of taking effect, by primitive and action."""
+    evidence: Release | None = None
+    """The class that the runner finds. With one, it also kills and checks stops."""
+    is_unkillable: bool = False
+    """Instances outlive SIGKILL."""
     is_holding_back: bool = False
     """Agents take effect, but their results are not delivered."""
     leases: list[HoldLease] = field(default_factory=list)
@@ -181,10 +185,22 @@ class Computer:
             return self.results[effect.run]
         self.executed.append(effect)
         self.lease_at[effect.run] = self.leases[-1] if self.leases else None
+        if self.evidence and effect.forced and not self.is_unkillable:
+            self.active.discard(effect.instance)
+            self.promoted.discard(effect.instance)
+        exited = self._call_agent(effect, wall)
+        is_active = effect.instance in self.active
+        if self.evidence and effect.action == "stop":
+            exited = replace(exited, leftovers=("process 7 (echo)",) * is_active)
+        elif self.evidence and effect.inspect and exited.status in (0, 8):
+            exited = replace(exited, evidence=self.evidence)
+        self.results[effect.run] = exited
+        return exited
+
+    def _call_agent(self, effect: RunAgent, wall: float) -> AgentExited:
         fault = self.faults.get((effect.instance.partition(":")[0], effect.action))
         if fault is not None:
-            self.results[effect.run] = replace(fault, run=effect.run, wall=wall)
-            return self.results[effect.run]
+            return replace(fault, run=effect.run, wall=wall)
         status = 0
         if self.is_remote:  # As real agents do, ignore an anonymous instance's number.
             effect = replace(effect, instance=effect.instance.partition(":")[0])
@@ -203,9 +219,7 @@ class Computer:
             self.promoted.discard(effect.instance)
         elif effect.action == "monitor" and effect.instance in self.promoted:
             status = 8
-        exited = AgentExited(run=effect.run, status=status, wall=wall)
-        self.results[effect.run] = exited
-        return exited
+        return AgentExited(run=effect.run, status=status, wall=wall)
 
     def runs_of(self, action: str) -> list[str]:
         """Return the ids of the runs of this action, in the order they began."""

@@ -11,6 +11,7 @@ from clusterd.api.handlers.resources import move
 from clusterd.executor.inputs import AgentExited, Noticed
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState, Proof
+from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.status import Operation
 from clusterd.node.facts import local_view
 from clusterd.state.command import Release, SetAttributes
@@ -220,34 +221,113 @@ def test_crashed_former_primary_that_cannot_be_stopped_blocks_only_itself():
     assert (N1 in active, N3 in active) == (False, True)
 
 
-@pytest.mark.parametrize("cause", ["process killed", "node away"])
-@pytest.mark.parametrize(
-    ("text", "found", "promoted"),
-    [
-        (PLAIN, 9, [N2]),
-        (PLAIN, 8, []),
-        (PLAIN.replace("release: process", "release: stop"), 9, []),
-        (DB.replace("OPERATIONS", ", operations: {stop: {on-fail: block}}"), 9, []),
-    ],
-    ids=["crashed", "still running", "class stop", "not killed"],
-)
-def test_last_primary_that_cannot_be_stopped_is_replaced_only_if_it_is_down(
-    cause, text, found, promoted
-):
-    world = database(text, n1=1001, n2=1000, n3=990)
-    refuse(world, N1, found)
-    if cause == "node away":  # It returns before the cluster has replaced it.
-        power_off(world, N1)
-        world.start(N1)
-    else:
-        (instance,) = world.computers[N1].active
-        world.feed(N1, Noticed(instance=instance, what="its process exited"))
-    rate(world, n2=2000)
+INSPECTED = PLAIN.replace(", meta: {release: process}", "")
+NOT_KILLED = DB.replace("OPERATIONS", ", operations: {stop: {on-fail: block}}")
+TIMEOUT = "timeout"
 
+
+def inspected(text=INSPECTED, evidence=ReleaseClass.PROCESS):
+    """Return a cluster whose runners report evidence; n1 is the primary."""
+    world = three()
+    for each in world.computers.values():
+        each.evidence = evidence
+    rate(world, n1=1001, n2=1000, n3=990)
+    apply(world, text)
+    assert primaries(world) == [N1]
+    return world
+
+
+def fail_primary(world, found):
+    """Make n1's agent report `found` or hang, and fail to demote and stop."""
+    refuse(world, N1, found)
+    for action in ("monitor", "demote", "stop") if found == TIMEOUT else ():
+        hung = AgentExited(run="", timed_out=True, signal=9, wall=0.0)
+        world.computers[N1].faults["db", action] = hung
+    rate(world, n2=2000)
     world.run(30.0)
 
-    assert [each for each in primaries(world) if each != N1] == promoted
-    assert not promoted or any(each.forced for each in world.computers[N1].executed)
+
+def waits(world):
+    return [each["text"] for each in status(world).get("waits", ())]
+
+
+@pytest.mark.parametrize("found", [9, 8, TIMEOUT])
+def test_primary_that_cannot_be_stopped_is_replaced_once_it_has_no_process(found):
+    world = inspected()
+
+    fail_primary(world, found)
+
+    assert primaries(world) == [N2]
+    assert waits(world) == []
+
+
+@pytest.mark.parametrize(
+    "text", [INSPECTED, NOT_KILLED], ids=["survives", "not killed"]
+)
+def test_primary_whose_process_is_left_is_not_replaced_and_status_says_so(text):
+    world = inspected(text)
+    world.computers[N1].is_unkillable = text is INSPECTED
+
+    fail_primary(world, 9)
+
+    assert primaries(world) == [N1]
+    assert waits(world) == [
+        "proof that db is not promoted on n1 (its stop left process 7 (echo))"
+    ]
+
+
+def test_primary_is_replaced_when_a_repeated_stop_finds_its_process_gone():
+    world = inspected()
+    world.computers[N1].is_unkillable = True
+    fail_primary(world, 9)
+
+    world.computers[N1].is_unkillable = False
+
+    world.until(lambda: primaries(world) == [N2], within=120.0)
+
+
+@pytest.mark.parametrize(
+    ("text", "evidence"),
+    [
+        (INSPECTED, ReleaseClass.STOP),
+        (PLAIN, ReleaseClass.STOP),
+        (PLAIN.replace("release: process", "release: stop"), ReleaseClass.PROCESS),
+        (PLAIN, None),
+    ],
+    ids=["found", "found despite the setting", "configured", "old runner"],
+)
+def test_primary_that_may_be_more_than_its_processes_is_not_replaced(text, evidence):
+    world = inspected(text, evidence)
+
+    fail_primary(world, 9)
+
+    assert N2 not in primaries(world)
+    assert waits(world) == ["proof that db is not promoted on n1 (its stop failed)"]
+
+
+@pytest.mark.parametrize(
+    ("evidence", "found", "promoted"),
+    [
+        (ReleaseClass.PROCESS, 9, [N2]),
+        (ReleaseClass.PROCESS, TIMEOUT, []),
+        (ReleaseClass.STOP, 9, []),
+    ],
+)
+def test_primary_without_evidence_after_a_reboot_is_replaced_only_if_it_has_crashed(
+    evidence, found, promoted
+):
+    world = inspected(evidence=evidence)
+    power_off(world, N1, N2, N3)
+    refuse(world, N1, 9)
+    if found == TIMEOUT:  # A server that the host has started at boot may cause this.
+        hung = AgentExited(run="", timed_out=True, signal=9, wall=0.0)
+        world.computers[N1].faults["db", "monitor"] = hung
+
+    boot(world, N1, N2, N3)
+    rate(world, n2=2000)
+    world.run(15.0)
+
+    assert primaries(world) == promoted
 
 
 def test_status_names_the_last_primary_if_neither_primary_can_start():

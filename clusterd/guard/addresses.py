@@ -90,6 +90,12 @@ class Filter(Protocol):
     def withdraw(self, ips: Collection[str]) -> None:
         """Remove these elements."""
 
+    def silence(self, ips: Collection[str]) -> None:
+        """Drop what this host sends from these IPv6 addresses while it lacks them."""
+
+    def unsilence(self, ip: str) -> None:
+        """Undo `silence`."""
+
 
 class LeasedAddresses:
     """The addresses held now, all under the same lease.
@@ -112,6 +118,8 @@ class LeasedAddresses:
         self._expected: dict[str, str] = {}
         self._expiry: dict[str, float] = {}
         """When the lifetime of a held address ends, where that is known."""
+        self._silenced: set[str] = set()
+        """Removed IPv6 addresses, to list them again after a firewall's flush."""
         self._next_sweep = 0.0
 
     @property
@@ -144,6 +152,7 @@ class LeasedAddresses:
         for each in known:
             if (each.address.ip, each.address.nic) in present:
                 self._held[each.address.key] = each
+        self._silence(each.address.key for each in known)
         self._install(until)
         for each in self.held:
             self._extend(each, until)
@@ -379,9 +388,21 @@ class LeasedAddresses:
             self._held.pop(key, None)
             self._expiry.pop(key, None)
         done = [key for key in keys if key not in self._expected]
+        self._silence(done)  # First, so that there is no gap.
         self._withdraw(done)
         if self._host:
             self._host.after_removal(removed, done)
+
+    def _silence(self, keys: Iterable[str]) -> None:
+        """Keep open IPv6 sockets from sending as those addresses that are not held."""
+        new = {split_key(key)[0] for key in keys if ":" in key}
+        if new:
+            new -= {split_key(key)[0] for key in (*self._held, *self._expected)}
+        if self._filter is None or not new:
+            return
+        self._silenced |= new
+        with suppress(OSError):  # The kernel lacks `fib`; the address is gone anyway.
+            self._filter.silence(new)
 
     def _withdraw(self, keys: list[str]) -> None:
         if self._filter is not None and keys:
@@ -395,9 +416,15 @@ class LeasedAddresses:
     def _install(self, until: float) -> None:
         if self._filter is not None:
             self._filter.install(self._timed(), until - self._clock(), self._expected)
+            self._silence(self._silenced)
 
     def _admit(self, key: str, until: float) -> None:
         if self._filter is not None:
+            if ":" in key:
+                ip = split_key(key)[0]
+                self._silenced.discard(ip)
+                with suppress(OSError):  # The rule spares a local address in any case.
+                    self._filter.unsilence(ip)
             timed, pinned = ([], [key]) if key in self._expected else ([key], [])
             if not self._filter.admit(timed, until - self._clock(), pinned):
                 self._install(until)
@@ -408,7 +435,8 @@ class LeasedAddresses:
         if not self._held and not self._expected:
             if self._clock() >= self._next_sweep:
                 self._next_sweep = self._clock() + _IDLE_SWEEP
-                self._filter.renew((), 0.0, ())
+                if not self._filter.renew((), 0.0, ()):
+                    self._silence(self._silenced)
             return
         timed = self._timed()
         count = len(timed) + len(self._expected)

@@ -29,6 +29,7 @@ _SET_HAS_TIMEOUT = 0x10
 _VERDICT_REGISTER, _REGISTER, _NEXT_REGISTER = 0, 1, 2
 """Each holds 16 bytes; a longer key continues in the next."""
 _META_IIFNAME, _META_OIFNAME, _META_L4PROTO = 6, 7, 16
+_FIB_ADDRTYPE, _FIB_SADDR, _RTN_LOCAL = 3, 1, 2
 
 
 @dataclass(frozen=True, slots=True)
@@ -145,10 +146,18 @@ def mask(bits: bytes) -> bytes:
     )
 
 
-def equals(value: bytes) -> bytes:
-    """Return the condition that the loaded value is `value`."""
+def source_is_not_local() -> bytes:
+    """Return the condition that this host does not have the source address."""
+    address_type = _expression(
+        "fib", _number(1, _REGISTER), _number(2, _FIB_ADDRTYPE), _number(3, _FIB_SADDR)
+    )
+    return address_type + equals(struct.pack("=I", _RTN_LOCAL), invert=True)
+
+
+def equals(value: bytes, *, invert: bool = False) -> bytes:
+    """Return the condition that the loaded value is `value`, or is not."""
     return _expression(
-        "cmp", _number(1, _REGISTER), _number(2, 0), nested(3, attribute(1, value))
+        "cmp", _number(1, _REGISTER), _number(2, invert), nested(3, attribute(1, value))
     )
 
 

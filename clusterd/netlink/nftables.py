@@ -13,6 +13,12 @@ it in postrouting, after NAT. That includes IPv6 neighbour advertisements, whose
 is the advertised address. ARP requests for it and ARP packets that claim it are dropped
 too. This machine can still reach the address as a client once it has moved.
 
+An IPv6 socket can go on sending from an address that has been removed. The table
+`clusterd_released` lists such addresses without a timeout. Its rule drops only what
+this host sends itself while it does not have the address, so an entry harms neither
+forwarding nor whoever adds the address later. It is a table of its own because it needs
+the kernel's `fib` expression, which the lease must not depend on.
+
 Administrators save `nft list ruleset` and load it later. So the rules use only matches
 that every version of `nft` prints in a form it can read back, `guarded` elements expire
 too, and each renewal replaces the whole contents of the sets.
@@ -23,6 +29,7 @@ Sources: linux/netfilter/nf_tables.h, nfnetlink.h; RFC 826; RFC 4861.
 import errno
 import struct
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from clusterd.netlink import nft_messages as nft
@@ -113,6 +120,7 @@ _LINK_LOCAL = replace(
     key_bytes=16 + _IFNAMSIZ,
     has_interface=True,
 )
+_OUTPUT = _Hook(chain="output", number=3, priority=_FIRST)
 _LAYOUTS = (_IPV4, _ARP, _IPV6, _LINK_LOCAL)
 _FAMILIES = tuple(dict.fromkeys(each.family for each in _LAYOUTS))
 
@@ -129,6 +137,7 @@ class LeaseFilter:
 
     def __init__(self, *, table: str = TABLE) -> None:
         self._table = table
+        self._released = f"{table}_released"
         self._netlink = NetlinkSocket(nft.NETLINK_NETFILTER)
         self._flushes = [
             nft.request(
@@ -149,6 +158,9 @@ class LeaseFilter:
         """Raise NetlinkError unless the kernel supports all the features used here."""
         trial = f"{self._table}_probe"
         nft.commit(self._netlink, [*_build(trial), *_tables(trial, nft.DELTABLE)])
+        with suppress(OSError):  # Loads the module now, and not at the end of a lease.
+            removal = nft.table_request(_IPV6.family, trial, nft.DELTABLE)
+            nft.commit(self._netlink, [*_build_released(trial), removal])
 
     def install(
         self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
@@ -178,6 +190,26 @@ class LeaseFilter:
     def withdraw(self, ips: Collection[str]) -> None:
         """Take these addresses out of the filter; unknown ones are ignored."""
         self._update(list(self._removals(ips)))
+
+    def silence(self, ips: Collection[str]) -> None:
+        """Drop what this host sends from these IPv6 addresses while it lacks them."""
+        additions = list(self._released_elements(nft.NEWSETELEM, ips))
+        if not self._update(additions):
+            nft.commit(self._netlink, [*_build_released(self._released), *additions])
+
+    def unsilence(self, ip: str) -> None:
+        """Undo `silence`; an unknown address is ignored."""
+        kinds = (nft.NEWSETELEM, nft.DELSETELEM)
+        self._update([e for k in kinds for e in self._released_elements(k, [ip])])
+
+    def _released_elements(
+        self, kind: int, ips: Collection[str]
+    ) -> "Iterator[nft.Request]":
+        names = nft.text(1, self._released) + nft.text(2, "released")
+        elements = [nft.nested(1, nft.nested(1, attribute(1, packed(e)))) for e in ips]
+        for start in range(0, len(elements), _ELEMENTS_PER_MESSAGE):
+            part = b"".join(elements[start : start + _ELEMENTS_PER_MESSAGE])
+            yield nft.request(_IPV6.family, kind, names, nft.nested(3, part))
 
     def _additions(
         self, ips: Collection[str], seconds: float, pinned: Collection[str]
@@ -261,6 +293,23 @@ def _build(table: str) -> list[nft.Request]:
         ]
         requests += [_rule_request(layout, table, each) for each in layout.matches]
     return requests
+
+
+def _build_released(table: str) -> list[nft.Request]:
+    """Return the requests that replace the table of released addresses."""
+    family, hook = _IPV6.family, _OUTPUT
+    conditions = [
+        nft.load(nft.NETWORK_HEADER, 8, _IPV6.key_bytes),
+        nft.lookup("released"),
+        nft.source_is_not_local(),
+    ]
+    kinds = (nft.NEWTABLE, nft.DELTABLE, nft.NEWTABLE)
+    return [
+        *(nft.table_request(family, table, each) for each in kinds),
+        nft.chain_request(family, table, hook.chain, hook.number, hook.priority),
+        nft.set_request(family, table, "released", _IPV6.key_type, _IPV6.key_bytes),
+        nft.drop_rule_request(family, table, hook.chain, conditions),
+    ]
 
 
 def _rule_request(layout: _Layout, table: str, match: _Match) -> nft.Request:

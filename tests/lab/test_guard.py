@@ -174,9 +174,8 @@ def test_guard_removes_the_address_at_lease_expiry_and_reports_when(
     report(f"{ip}: released {late:.1f} ms after T, {_last_frames(seen, until)}")
     assert until <= released["at"] < until + 0.1
     assert gone < until + 0.3
-    assert any(until - 0.1 < each.at < until + 0.02 for each in seen)
-    # Linux lets an open IPv6 socket retransmit from an address that has been removed.
-    assert {each.kind for each in seen if each.at >= until + 0.02} <= {"tcp6"}
+    assert seen[-1].at > until - 0.1
+    assert seen[-1].at < until + 0.02
 
 
 @BOTH

@@ -24,8 +24,9 @@ from clusterd.netlink.addresses import Address, AddressManager
 from clusterd.netlink.nftables import LeaseFilter
 from clusterd.runner.address_leases import AddressLeases
 from clusterd.runner.loop import Loop
+from scripts.lab.waiting import wait_until
 from tests.lab.guard_process import GuardProcess, report
-from tests.lab.two_hosts import NIC, SERVER, TwoHosts, boottime, inside
+from tests.lab.two_hosts import CLIENT6, NIC, SERVER, TwoHosts, boottime, inside
 
 pytestmark = [
     pytest.mark.lab,
@@ -228,7 +229,8 @@ def test_displaced_loopback_address_and_secondary_survive(guard, hosts, end):
     assert (sh("ip -o address show dev lo"), routes()) == before
     assert hosts.has(SERVER)
     assert not any(map(hosts.has, IPS))
-    assert "elements" not in sh("nft list ruleset")
+    tables = "for each in ip ip6 arp; do nft list table $each clusterd; done"
+    assert "elements" not in sh(tables)
 
 
 def test_found_ipv6_address_leaves_the_prefix_route_permanent(guard):
@@ -410,3 +412,54 @@ def test_runner_calls_no_agent_for_a_cluster_address(tmp_path, agent):
 
     assert [each.status for each in results] == [7, 6, 0]
     assert runner.reject_reserved(call("start", agent)) is None
+
+
+def bound_socket(ip):
+    sender = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+    scope = socket.if_nametoindex(NIC)
+    wait_until(f"{ip} is usable", lambda: not sh(f"ip address show to {ip} tentative"))
+    sender.bind((ip, 0, 0, scope))
+    return sender
+
+
+def is_heard(hosts, sender):
+    """Return whether the client receives a datagram from this socket."""
+    with inside(hosts.client):
+        client = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+    with client:
+        client.bind((CLIENT6, 0))
+        client.settimeout(0.3)
+        for _ in range(10):  # IPv6 neighbour discovery is slow on a new link.
+            try:
+                sender.sendto(b"?", client.getsockname())
+                return client.recv(1) == b"?"
+            except PermissionError:  # The filter has dropped it.
+                return False
+            except TimeoutError:
+                continue
+    return False
+
+
+@pytest.mark.parametrize("ip", ["fd77::9", "fe80::9"])
+def test_released_ipv6_address_is_silent_until_the_host_has_it_again(guard, hosts, ip):
+    wanted = Hold(resource="v6", address=Address(ip=ip, prefix=64, nic=NIC))
+    guard.leases.hold(wanted, later())
+    with bound_socket(ip) as sender:
+        assert is_heard(hosts, sender)
+
+        guard.leases.release(ip)
+        assert not is_heard(hosts, sender)
+        sh("nft flush ruleset")
+        guard.leases.renew(later())
+        assert not is_heard(hosts, sender)
+        sh('saved=$(nft list ruleset); nft flush ruleset; echo "$saved" | nft -f -')
+        guard.restart()
+        assert not is_heard(hosts, sender)
+
+        sh(f"ip address add {ip}/64 dev {NIC} nodad")  # The guard is not polled.
+        wait_until("the added address sends", lambda: is_heard(hosts, sender))
+        sh(f"ip address del {ip}/64 dev {NIC}")
+        assert not is_heard(hosts, sender)
+
+        guard.leases.hold(wanted, later())
+        assert is_heard(hosts, sender)

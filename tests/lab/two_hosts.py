@@ -103,7 +103,7 @@ class TwoHosts:
 
     @contextlib.contextmanager
     def watch(self, ip: str) -> Iterator[list[Frame]]:
-        """Probe `ip` continuously by ARP or ND and TCP, and collect the replies."""
+        """Collect what the server sends as `ip`: UDP, and replies to ARP, ND, TCP."""
         seen: list[Frame] = []
         stop = threading.Event()
         threads = [
@@ -113,6 +113,7 @@ class TwoHosts:
                 (self._probe_neighbour, ()),
                 (self._echo, ()),
                 (self._ping_over_tcp, ()),
+                (self._send_datagrams, ()),
             )
         ]
         for each in threads:
@@ -166,6 +167,17 @@ class TwoHosts:
             for key in list(selector.get_map().values()):
                 assert isinstance(key.fileobj, socket.socket)
                 key.fileobj.close()
+
+    def _send_datagrams(self, ip: str, stop: threading.Event) -> None:
+        """Bind a socket to `ip` once the server has it, and never stop sending."""
+        with inside(self.server):
+            sender = socket.socket(_family(ip), socket.SOCK_DGRAM)
+        with sender:
+            while not stop.wait(0.01):
+                with contextlib.suppress(OSError):
+                    if not sender.getsockname()[1]:
+                        sender.bind((ip, 0))
+                    sender.sendto(b"!", (CLIENT6 if ":" in ip else CLIENT, _PORT))
 
     def _ping_over_tcp(self, ip: str, stop: threading.Event) -> None:
         """Exchange bytes with the echo server, reconnecting after each error."""
@@ -238,7 +250,7 @@ def _claim_kind(frame: bytes, raw: bytes) -> str:
     if ethertype == _ETH_P_IPV6 and frame[20] == 58 and frame[54] == 136:
         return "advertisement" if frame[62:78] == raw else ""
     if ethertype == _ETH_P_IPV6 and frame[22:38] == raw:
-        return "tcp6" if frame[20] == socket.IPPROTO_TCP else "packet"
+        return "packet"
     return ""
 
 

@@ -26,6 +26,7 @@ class FakeKernel:
     log: list[str] = field(default_factory=list)
     valid: dict[Address, int] = field(default_factory=dict)
     leased: dict[str, float] = field(default_factory=dict)
+    silenced: set[str] = field(default_factory=set)
     is_flushed: bool = False
     slow: float = 0.0
     slow_filter: float = 0.0
@@ -102,6 +103,12 @@ class FakeKernel:
         for ip in ips:
             self.leased.pop(ip, None)
             self.log.append(f"withdraw {ip}")
+
+    def silence(self, ips):
+        self.silenced.update(ips)
+
+    def unsilence(self, ip):
+        self.silenced.discard(ip)
 
     def kill(self, instances: Iterable[str]) -> tuple[str, ...]:
         """Kill the instances; return those in `unkillable`."""

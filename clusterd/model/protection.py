@@ -5,6 +5,9 @@ derives a `GuardRule` from the same record. The node may lag behind the log, so 
 record changes in two steps: ordering a start or probe makes the node apply the
 strictest rule, and only the result, which the node sends afterwards, lets the
 coordinator wait less.
+
+A monitor can change the class from `process` to `stop` in one step, because that only
+lengthens the wait. Until the node has seen it, its guard kills earlier than it must.
 """
 
 from dataclasses import dataclass
@@ -44,3 +47,9 @@ class Protection:
     stop_wait: float = 0.0
     """Seconds that the coordinator allows for that; at least `stop_within`."""
     suspension: Suspension = Suspension.NONE
+
+    @property
+    def relies_on_known_processes(self) -> bool:
+        """Whether a monitor that succeeds without a known process would be news."""
+        is_settled = not self.awaits and self.suspension is Suspension.NONE
+        return is_settled and (self.evidence or self.release) is Release.PROCESS

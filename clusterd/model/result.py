@@ -76,7 +76,8 @@ class OperationResult:
     """The other node of a live migration."""
     evidence: Release | None = None
     """After a start or probe of an exclusive resource: the release class that the node
-    can enforce (log format 2)."""
+    can enforce (log format 2). After another monitor: it succeeded without a known
+    process (log format 4)."""
     evidence_detail: str = ""
     leftovers: tuple[str, ...] | None = None
     """After a stop, whatever its outcome: the recorded processes, addresses and mounts

@@ -21,7 +21,7 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.activity import is_active
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_4
 from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, is_managed
@@ -88,6 +88,31 @@ def after_result(history: NodeHistory, result: OperationResult) -> Protection | 
         stop_wait=old.stop_within,
         suspension=Suspension.NONE if is_ending else old.suspension,
     )
+
+
+def after_monitor(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> NodeHistory:
+    """Apply the evidence of a monitor that succeeded without a known process.
+
+    Once a wait for a lost node has ended, a successor may run; the class then stays.
+    """
+    old, member = history.protection, state.member(history.node)
+    if (
+        state.format < FORMAT_4
+        or result.evidence in (None, Release.KERNEL, Release.PROCESS)
+        or old is None
+        or not old.relies_on_known_processes
+        or (member is not None and member.cleared)
+    ):
+        return history
+    release = (
+        old.release if old.is_explicit else most_cautious(old.release, Release.STOP)
+    )
+    new = replace(
+        old, release=release, evidence=Release.STOP, detail=result.evidence_detail
+    )
+    return replace(history, protection=new)
 
 
 def fail_unleased_address(

@@ -15,9 +15,9 @@ from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success
-from clusterd.state.formats import FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.history import accept, append_history, entry
-from clusterd.state.protection import after_result
+from clusterd.state.protection import after_monitor, after_result
 from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -144,7 +144,7 @@ def _ends_suspension_too_late(state: Replicated, history: NodeHistory) -> bool:
 
 
 def _is_event(history: NodeHistory, result: OperationResult) -> bool:
-    """Tell whether an event-triggered monitor found the resource failed.
+    """Tell whether an event-triggered monitor found a failure or new evidence.
 
     For a resource without a recurring monitor, the executor reports this under the id
     of the start.
@@ -157,6 +157,11 @@ def _is_event(history: NodeHistory, result: OperationResult) -> bool:
 def _apply_result(
     state: Replicated, history: NodeHistory, result: OperationResult
 ) -> Replicated:
+    is_event = _is_event(history, result)
+    if result.interval or is_event:
+        history = after_monitor(state, history, result)
+    if is_event and not result.is_failure and state.format >= FORMAT_4:
+        return replace(state, status=state.status.with_history(history))
     if result.interval:
         new = _apply_recurring(history, result)
     else:

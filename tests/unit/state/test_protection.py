@@ -22,7 +22,7 @@ from clusterd.state.command import (
     Record,
     SetHold,
 )
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.held_resources import held_resources, stop_wait
 from clusterd.state.protection import fail_unleased_address, verifications
 from clusterd.state.reply import Refused
@@ -300,3 +300,54 @@ def test_late_probe_does_not_move_a_resource_into_a_cleared_class():
     log.answer(probe, evidence=Release.STOP)
 
     assert held_resources(log.state, probe.node)[DB] is Release.FENCE
+
+
+def without_known_process(log, *, is_event=False, log_format=FORMAT_4):
+    """Record a successful monitor that has found no known process."""
+    log.accepted(Finalize(format=log_format, version="1"))
+    monitor = log.order(N2, "monitor", DB, interval=10.0)
+    if is_event:
+        start = log.history(N2, DB).last_start.operation_id
+        monitor = replace(monitor, operation_id=f"{start}@noticed", interval=0.0)
+    log.answer(monitor, evidence=Release.STOP, evidence_detail="no process")
+
+
+@pytest.mark.parametrize("is_event", [False, True])
+@pytest.mark.parametrize(
+    ("settings", "expected"),
+    [
+        ({}, "stop"),
+        ({"declared": "process"}, "stop"),
+        ({"declared": "fence"}, "fence"),
+        ({"release": Release.PROCESS}, "process"),
+    ],
+)
+def test_monitor_without_a_known_process_ends_class_process(
+    settings, expected, is_event
+):
+    log = running(Release.PROCESS, **settings)
+
+    without_known_process(log, is_event=is_event)
+
+    history = log.history(N2, DB)
+    assert views(log) == (expected, expected)
+    assert history.protection.evidence is Release.STOP
+    assert history.failure is None
+
+
+def test_monitor_changes_no_class_in_format_3():
+    log = running(Release.PROCESS)
+
+    without_known_process(log, log_format=FORMAT_3)
+
+    assert views(log) == ("process", "process")
+
+
+def test_monitor_leaves_the_class_to_an_outstanding_probe():
+    log = running(Release.PROCESS, release=Release.FENCE)
+    configure(log)
+    verify(log)
+
+    without_known_process(log)
+
+    assert views(log) == ("fence", "unknown")

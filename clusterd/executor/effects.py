@@ -41,6 +41,12 @@ class RunAgent:
     """The agent's standard input; fence agents read their parameters from it."""
     inspect: bool = False
     """If the resource runs afterwards, report what the node can enforce for it."""
+    recheck: bool = False
+    """Report the evidence `stop` if this monitor succeeds without a known process."""
+    release: str | None = None
+    """The explicit release class; empty if there is none. None: not known."""
+    ignores_failed_stop: bool = False
+    """The stop operation has `on-fail: ignore`, so leftovers do not fail it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -85,6 +85,9 @@ class Job:
             inspect=operation.exclusive
             and operation.finds_evidence
             and self.recurrence is None,
+            recheck=operation.exclusive
+            and operation.operation == "monitor"
+            and self.recurrence is not None,
         )
 
 

@@ -11,7 +11,7 @@ class Recurrence:
     """One recurring operation of one resource.
 
     `due_at` is its next run; None while it is queued or running. With interval 0 it
-    runs only on events, and only its failures are reported.
+    runs only on events, and only its failures and its evidence are reported.
     """
 
     def __init__(self, operation: Operation, due_at: float | None) -> None:
@@ -53,6 +53,8 @@ class Recurrence:
             should_report = result.is_failure
         elif self.is_triggered and result.is_failure:
             should_report = True
+        # The node asks for evidence only until the log has it.
+        should_report |= result.evidence is not None
         if should_report:
             self.mark_reported(result)
         self.reschedule(now)

@@ -14,6 +14,7 @@ from functools import cache
 from pathlib import Path
 
 from clusterd.host.agent_addresses import remove_address, third_party_address_record
+from clusterd.host.footprints import Footprints
 from clusterd.host.process import file_name
 from clusterd.host.process_tracking import TimerSlacks
 from clusterd.host.unit_files import is_systemd_running
@@ -31,6 +32,8 @@ class OwnedObjects:
         self._directory = directory
         self.timer_slacks = TimerSlacks(directory.with_name("slacks"))
         """The timer slack that identifies each instance's processes."""
+        self.footprints = Footprints(directory.with_name("footprints"))
+        """What each instance's start was seen to add."""
 
     @classmethod
     def beside(cls, socket: Path) -> "OwnedObjects":
@@ -76,6 +79,8 @@ class OwnedObjects:
                 else:
                     unit = _unit_in(record)
                     is_gone = unit is None or unit.kill()
+                if footprint := self.footprints.read(instance):
+                    is_gone &= footprint.remove_addresses()
             except OSError:
                 is_gone = False
             if not is_gone:

@@ -251,6 +251,9 @@ class RunnerClient:
             forced=effect.forced,
             stdin=effect.stdin,
             inspect=effect.inspect,
+            recheck=effect.recheck,
+            release=effect.release,
+            ignores_failed_stop=effect.ignores_failed_stop,
         )
         self._send(request)
 

@@ -31,11 +31,24 @@ class Run:
     leased: bool = False
     not_after: float | None = None
     forced: bool = False
-    """Kill every process of the instance first."""
+    """Kill every process of the instance before the agent runs, and afterwards."""
     stdin: str = field(default="", repr=False)
     """The agent's standard input: fence agent parameters, including passwords."""
     inspect: bool = False
     """This is a start or probe of an exclusive resource: report release evidence."""
+    recheck: bool = False
+    """This is another monitor: report evidence only if it succeeds although the
+    resource has no known process."""
+    release: str | None = None
+    """The release class that the operator has set; empty if none. With None, this and
+    `ignores_failed_stop` stay as they were last sent."""
+    ignores_failed_stop: bool = False
+    """The stop operation has `on-fail: ignore`: leftovers do not fail it."""
+
+    @property
+    def is_teardown(self) -> bool:
+        """Whether the teardown makes this call, after the lease has ended."""
+        return self.environment.get("CLUSTERD_TEARDOWN") == "1"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -165,6 +178,7 @@ _TYPES: dict[str, type[Message]] = {
 
 _VALIDATORS: dict[object, Callable[[object], bool]] = {
     str: lambda value: isinstance(value, str),
+    str | None: lambda value: value is None or isinstance(value, str),
     bool: lambda value: isinstance(value, bool),
     int: lambda value: isinstance(value, int),
     int | None: lambda value: value is None or isinstance(value, int),

@@ -65,6 +65,11 @@ class UnitFacts:
     """The workers that have been seen running since the start."""
     is_starting: bool = False
     """A start was requested and has not been seen to finish."""
+    configures: tuple[str, ...] = ()
+    """The words of the `Exec` lines that run `ip`, `ifconfig` or `mount`, which name
+    the addresses, interfaces and mounts that it adds."""
+    killed_stop: str = ""
+    """A stop command that was killed. systemd forgets that at a reload."""
 
 
 class UnitLease:
@@ -140,6 +145,13 @@ class UnitLease:
         for file in (self.block_file, self._armed, self._record):
             file.unlink(missing_ok=True)
 
+    def cgroups(self, facts: UnitFacts | None) -> set[Path]:
+        """Return the cgroups of the unit and its workers. Raises OSError."""
+        # Without a record an older version started the unit, or nothing did.
+        names = facts.units if facts else (real_name(self.unit),)
+        recorded = facts.cgroups if facts else ()
+        return {*find_cgroups({self.unit, *names}), *filter(Path.is_dir, recorded)}
+
     def kill(self) -> bool:
         """Block the unit and send SIGKILL once; return True if nothing was left.
 
@@ -154,13 +166,7 @@ class UnitLease:
         except (OSError, ValueError):
             is_certain = False
         try:
-            # Without a record an older version started the unit, or nothing did.
-            names = facts.units if facts else (real_name(self.unit),)
-            recorded = facts.cgroups if facts else ()
-            groups = {
-                *find_cgroups({self.unit, *names}),
-                *filter(Path.is_dir, recorded),
-            }
+            groups = self.cgroups(facts)
         except OSError:
             return False
         for group in groups:
@@ -191,6 +197,8 @@ class UnitLease:
                 units=tuple(map(str, fields["units"])),
                 running=tuple(fields["running"]),
                 is_starting=fields["is_starting"],
+                configures=tuple(fields.get("configures", ())),
+                killed_stop=fields.get("killed_stop", ""),
             )
         except (KeyError, TypeError) as error:
             raise ValueError(

@@ -21,8 +21,11 @@ from clusterd.executor.inputs import (
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
 from clusterd.membership.renewals import Renewals
+from clusterd.model.backoff import configured_on_fail
+from clusterd.model.exclusive import release_setting
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState
+from clusterd.model.names import history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import NOTICED, OperationResult
 from clusterd.model.status import Operation
@@ -232,7 +235,7 @@ class ResourceHost:
                 case executor_effects.LogNote(note=note):
                     effects.append(LogNote(note=note))
                 case executor_effects.RunAgent():
-                    effects.append(self._bind_to_lease(each))
+                    effects.append(self._bind_to_lease(self._add_settings(each)))
                 case _:
                     effects.append(each)
         return effects
@@ -261,6 +264,30 @@ class ResourceHost:
             and self.lease.is_leased(result.instance)
         )
 
+    def _add_settings(
+        self, run: executor_effects.RunAgent
+    ) -> executor_effects.RunAgent:
+        """Tell the runner what to check, by the present configuration and class."""
+        if not run.leased:
+            return run
+        state, name = self._state(), history_name(run.instance)
+        if run.recheck:
+            history = state.status.of(self._name, name)
+            record = None if history is None else history.protection
+            is_wanted = record is not None and record.relies_on_known_processes
+            run = replace(run, recheck=is_wanted and state.format >= FORMAT_4)
+        primitive = state.configuration.primitive(name)
+        if primitive is None:
+            return run  # A removed resource keeps its last settings.
+        release, is_explicit = release_setting(state.configuration, name)
+        stops = (each for each in primitive.operations if each.name == "stop")
+        on_fail = configured_on_fail(state.configuration, stops)
+        return replace(
+            run,
+            release=release.value if release and is_explicit else "",
+            ignores_failed_stop=on_fail == {"ignore"},
+        )
+
     def _bind_to_lease(
         self, run: executor_effects.RunAgent
     ) -> executor_effects.RunAgent:
@@ -273,5 +300,5 @@ class ResourceHost:
                 environment={**run.environment, **session},
             )
         if run.action == "monitor" and self.lease.is_suspended(run.instance):
-            return replace(run, leased=False, inspect=False)
+            return replace(run, leased=False, inspect=False, recheck=False)
         return run

@@ -141,7 +141,7 @@ class AddressLeases:
             return None
         if (address := address_from_environment(request.environment)) is None:
             return None
-        if request.environment.get("CLUSTERD_TEARDOWN"):
+        if request.is_teardown:
             return None  # The guard removed the address when the lease ended.
         session = request.environment.get("CLUSTERD_SESSION", "")
         number = int(session) if session.isdecimal() else None

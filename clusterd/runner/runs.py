@@ -8,16 +8,18 @@ from pathlib import Path
 
 from clusterd.host.cgroups import enter_cgroup, own_cgroup, temporarily_in_cgroup
 from clusterd.host.clock import boot_time, wall_time
-from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.process import file_name, fork, kill_group, launch
 from clusterd.host.runner_protocol import Exited, Response, Run, Trouble
 from clusterd.host.secret_files import SecretUnavailableError
+from clusterd.host.units import unit_of
 from clusterd.runner import orphans
 from clusterd.runner.active_run import ActiveRun, Job, StartedProcess
 from clusterd.runner.address_leases import AddressLeases
 from clusterd.runner.environment import build_environment
 from clusterd.runner.evidence.inspector import Inspector
+from clusterd.runner.evidence.leftovers import LeftoverCheck
+from clusterd.runner.evidence.processes import ProcessFinder
 from clusterd.runner.loop import Loop
 from clusterd.runner.output import Output
 from clusterd.runner.results import Results
@@ -54,12 +56,20 @@ class RunManager:
         self._draining: list[Output] = []
         self._workers = WorkerPool(loop, partial(orphans.remove_record, settings.runs))
         self._waiting: set[str] = set()
-        """Runs that are waiting for a worker."""
+        """Runs that are waiting for a worker, or for their resource to be killed."""
         self._kill_when_started: set[str] = set()
         """Waiting runs for which a kill was requested."""
         self._owned_objects = OwnedObjects.beside(settings.socket)
         self._address_leases = AddressLeases(settings.guard, loop)
-        self._inspector = Inspector(loop, settings, self._owned_objects.timer_slacks)
+        finder = ProcessFinder(settings.cgroup, self._owned_objects.timer_slacks)
+        self._leftovers = LeftoverCheck(
+            loop,
+            settings,
+            self._owned_objects,
+            finder,
+            lambda text: send(Trouble(text=text)),
+        )
+        self._inspector = Inspector(loop, settings, finder, self._leftovers)
         self._inspected: set[str] = set()
         """Runs whose agent has finished and whose evidence is being collected."""
         self.results = Results()
@@ -96,10 +106,20 @@ class RunManager:
         if known is not None:
             self._send(known)
             return
+        self._waiting.add(request.run)
+        self._leftovers.begin(request)
+        if request.forced:
+            self._leftovers.kill(request, partial(self._prepare, request))
+        else:
+            self._prepare(request)
+
+    def _prepare(self, request: Run) -> None:
         secrets = SecretResolver(self._settings.secrets)
         try:
             resolved = secrets.resolve(request)
         except SecretUnavailableError as error:
+            self._waiting.remove(request.run)
+            self._kill_when_started.discard(request.run)
             self._finish(request, missing_secret_result(request, error, wall_time()))
             return
         # Only an executed agent can be given stdin, not a fork.
@@ -108,13 +128,12 @@ class RunManager:
         )
         job = Job(request, resolved, start, secrets)
         if start.program is None:
-            self._begin(job, None)
+            self._assign(job, None)
         else:
-            self._waiting.add(request.run)
             self._workers.acquire(start.program, partial(self._assign, job))
 
     def _assign(self, job: Job, worker: Worker | None) -> None:
-        """Start a job that was waiting for a worker; None: spawn a new worker."""
+        """Start a waiting job, in `worker` or else in a new process."""
         run = job.request.run
         self._waiting.remove(run)
         self._begin(job, worker)
@@ -134,8 +153,6 @@ class RunManager:
         if refused := self._address_leases.reject_reserved(request):
             self._skip(request, worker, refused)
             return
-        if request.forced:
-            kill_pass([request.instance], self._settings.cgroup, self._owned_objects)
         try:
             self._owned_objects.record_call(
                 request.instance, request.argv, request.environment
@@ -174,6 +191,7 @@ class RunManager:
         if active is not None:
             self._close_worker_channel(active)
             kill_group(active.child)
+            self._leftovers.ignore_monitor(active.request, active.child.pid)
             self._loop.after(_STUCK_AFTER, partial(self._report_stuck, active))
 
     def _on_timeout(self, run: str) -> None:
@@ -193,6 +211,10 @@ class RunManager:
     def _spawn(self, job: Job, worker: Worker | None) -> StartedProcess:
         """Start an agent in its resource's cgroup, or pass the run to a worker."""
         environment, start = build_environment(job.resolved, self._settings), job.start
+        request = job.request
+        is_unit_stop = request.argv[-1] == "stop" and unit_of(request.argv, environment)
+        if is_unit_stop and self._leftovers.needs_stop_action(request):
+            environment = {**environment, "CLUSTERD_NEEDS_STOP": "1"}
         cgroup = self._cgroup_of(job)
         if worker is not None:
             try:
@@ -228,7 +250,7 @@ class RunManager:
         The teardown's agents get none. The guard spares them by their environment,
         and would kill a child that clears it, such as `runuser -l`.
         """
-        if request.environment.get("CLUSTERD_TEARDOWN") == "1":
+        if request.is_teardown:
             return nullcontext()
         return self._owned_objects.timer_slacks.inherited_by_children(request.instance)
 
@@ -236,6 +258,8 @@ class RunManager:
         """Return the cgroup for a run; None to leave it in the runner's."""
         if self._settings.cgroup is None:
             return None
+        if job.request.is_teardown:
+            return None  # The guard kills the resource's cgroup meanwhile.
         if job.start.program is not None and job.request.argv[-1] == "monitor":
             return None  # A monitor leaves no process, and moving it is costly.
         return self._settings.cgroup / file_name(job.request.instance)
@@ -306,7 +330,12 @@ class RunManager:
         """Report the end of a run; `group` is its agent's process group, if any."""
         result = self._address_leases.after_call(request, result)
         self._inspected.add(request.run)
-        self._inspector.finish(request, result, group, partial(self._report, request))
+        report = partial(self._report, request)
+        self._leftovers.finish(
+            request,
+            result,
+            lambda checked: self._inspector.finish(request, checked, group, report),
+        )
 
     def _report(self, request: Run, result: Exited) -> None:
         self._inspected.remove(request.run)

@@ -2,7 +2,8 @@
 
 The guard starts `python -m clusterd.runner.teardown GUARD_SOCKET` with the job on
 standard input. It needs neither the daemon nor the runner: the agent calls come from
-the stop records, and a record is removed when its stop has succeeded.
+the stop records, and a record is removed when its stop has succeeded and has left
+nothing behind.
 
 Resources stop level by level, dependents first. One whose deadline would otherwise be
 at risk does not wait for lower levels. A stop that fails is repeated once after the
@@ -15,14 +16,12 @@ import resource
 import sys
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import parse_object, parse_stops
-from clusterd.host.killing import kill_pass
-from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.stop_records import StopRecord, StopRecords
 from clusterd.model.guard_rule import StopStep
@@ -55,13 +54,9 @@ class Teardown:
         start: float,
     ) -> None:
         self._loop = loop
-        self._cgroups = settings.cgroup
         self._records = StopRecords.beside(settings.socket)
-        self._owned_objects = OwnedObjects.beside(settings.socket)
-        # Outside the resources' cgroups, so that the guard does not kill the agents.
-        outside = replace(settings, cgroup=None)
         warm = WarmStart(settings.warm)
-        self._runs = RunManager(loop, outside, warm, lambda _: None, self._on_exit)
+        self._runs = RunManager(loop, settings, warm, lambda _: None, self._on_exit)
         self._waiting = {
             name: _Stop(name=name, record=record, version=version, step=steps[name])
             for name, version in self._records.versions(steps).items()
@@ -93,8 +88,10 @@ class Teardown:
         else:
             self._run(stop, "stop", stop.step.stop_timeout)
 
-    def _run(self, stop: _Stop, action: str, timeout: float, suffix: str = "") -> None:
-        run = f"{stop.name} {action}{suffix}"
+    def _run(
+        self, stop: _Stop, action: str, timeout: float, *, forced: bool = False
+    ) -> None:
+        run = f"{stop.name} {action}{'!' * forced}"
         self._running[run] = stop
         self._runs.start(
             Run(
@@ -104,6 +101,7 @@ class Teardown:
                 environment=_environment(stop.record.environment, action, timeout),
                 timeout=timeout,
                 leased=True,
+                forced=forced,
             )
         )
 
@@ -116,9 +114,8 @@ class Teardown:
         _log(f"{request.argv[-1]} of {request.instance} {_outcome(request, result)}")
         if request.argv[-1] == "demote":
             self._run(stop, "stop", stop.step.stop_timeout)
-        elif result.status != 0 and not request.run.endswith("!"):
-            kill_pass([request.instance], self._cgroups, self._owned_objects)
-            self._run(stop, "stop", stop.step.stop_timeout, "!")
+        elif result.status != 0 and not request.forced:
+            self._run(stop, "stop", stop.step.stop_timeout, forced=True)
         else:
             self._finish(stop, has_succeeded=result.status == 0)
 
@@ -150,7 +147,12 @@ def _outcome(request: Run, result: Exited) -> str:
     if result.status == 0:
         return f"succeeded after {result.duration:.1f} s"
     if result.timed_out:
-        return f"timed out after {request.timeout:g} s"
+        left = (
+            f"; still present: {', '.join(result.leftovers)}"
+            if result.leftovers
+            else ""
+        )
+        return f"timed out after {request.timeout:g} s{left}"
     last = result.error or result.stderr.strip().rpartition("\n")[2]
     return f"failed with exit code {result.status}: {last}"
 

@@ -6,7 +6,8 @@ CLUSTERD_TIMEOUT (seconds). SCRIPT is an init script that may hand its work to t
 it is run for the action, and its exit code counts.
 
 CLUSTERD_GUARD is set for exclusive resources. Those stay blocked after a stop (see
-`host.units`), and no process of theirs may outlive it.
+`host.units`), and no process of theirs may outlive it. CLUSTERD_NEEDS_STOP is set if
+killing does not end the resource; its stop then fails if a stop command was killed.
 """
 
 import os
@@ -214,6 +215,11 @@ class _Resource:
             code = _run_script(self._script, "stop")
         if _is_exclusive():
             self._kill_leftovers(groups)
+            if killed := self._killed_stop_command(units):
+                return _fail(
+                    f"{killed} was killed, so the unit may not have cleaned up; check"
+                    f" that, then run `systemctl reset-failed {killed.split()[-1]}`"
+                )
             with suppress(OSError):  # A full /run must not fail a stop.
                 self._record(is_running=False)
         else:
@@ -228,6 +234,20 @@ class _Resource:
         if result == "done":
             return DONE
         return _fail(f"{self._name}: reload job failed with result `{result}`")
+
+    def _killed_stop_command(self, units: Sequence[Unit]) -> str:
+        """Describe a killed stop command, for as long as its unit is `failed`."""
+        if not os.environ.get("CLUSTERD_NEEDS_STOP"):
+            return ""
+        failed = [each for each in units if each.state == "failed"]
+        known = self._lease.facts()
+        if failed and known and known.killed_stop:
+            return known.killed_stop
+        killed = next(filter(None, (e.killed_stop_command() for e in failed)), "")
+        if killed and known:
+            with suppress(OSError):
+                self._lease.record(replace(known, killed_stop=killed))
+        return killed
 
     def _is_active(self) -> bool:
         return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))

@@ -5,6 +5,8 @@ such as Debian's `postgresql.service`) and a *trigger* (a socket, timer or path 
 have their work done by other units. docs/explanation/systemd-units.md has the rules.
 """
 
+import os
+import signal
 from collections.abc import Iterator
 from functools import cached_property
 from pathlib import Path
@@ -30,6 +32,7 @@ _WANTED_BY = ("WantedBy", "RequiredBy", "BoundBy", "UpheldBy")
 _START_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStartPost")
 _STOP_COMMANDS = ("ExecStop", "ExecStopPost")
 _NO_OPS = ("true", "echo")
+_HOST_TOOLS = frozenset({"ip", "ifconfig", "mount"})
 _WORKER_KINDS = ("service", "target", "mount", *TRIGGER_KINDS)
 
 
@@ -130,6 +133,25 @@ class Unit:
             if path.startswith("/"):
                 yield path
 
+    def configures(self) -> Iterator[str]:
+        """Yield the words of the commands that may add an address, link or mount."""
+        if self.kind == "mount":
+            yield from self.paths()
+        for line in self.commands(*_START_COMMANDS):
+            words = [word.strip("\"';") for each in line for word in each.split()]
+            if any(Path(word).name in _HOST_TOOLS for word in words):
+                yield from words
+
+    def killed_stop_command(self) -> str:
+        """Describe a stop command that SIGKILL or a timeout ended; empty if none."""
+        for setting in _STOP_COMMANDS:
+            for program, *_, code, status in self.specific(setting) or ():
+                if code == os.CLD_KILLED and (
+                    status == signal.SIGKILL or self.specific("Result") == "timeout"
+                ):
+                    return f"{setting}={program} of {self.name}"
+        return ""
+
     def needs_stop(self) -> bool:
         """Return whether killing its processes would leave a part of it active."""
         if self.kind != "service":
@@ -200,6 +222,9 @@ class Family:
             paths=tuple(sorted({path for each in members for path in each.paths()})),
             units=tuple(each.name for each in self.members),
             running=tuple(each.name for each in self.daemons if each in active),
+            configures=tuple(
+                sorted({w for each in members for w in each.configures()})
+            ),
         )
 
     def _workers_of(self, parent: Unit) -> Iterator[tuple[Unit, bool]]:

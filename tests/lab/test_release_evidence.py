@@ -1,7 +1,7 @@
 """Release evidence from a real runner and guard, on a host with systemd.
 
 Each test has its own instance name. Whenever the evidence is `process`, a kill pass
-must really end the resource.
+must really end the resource. What a stop leaves is observed with the host's own tools.
 """
 
 import json
@@ -10,8 +10,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 
@@ -19,11 +18,14 @@ import pytest
 
 from clusterd.agents.unit_name import UNIT_PROGRAM
 from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.stop_records import StopRecords
+from scripts.lab.waiting import wait_until
 from tests.agents.image import IMAGE, LIMITS
 from tests.lab.container_store import store_setup_script
 from tests.lab.guard_process import GuardConnection
 from tests.lab.systemd_host import can_boot_systemd, systemd_host
-from tests.process.runner_harness import TIMEOUT, running_runner
+from tests.lab.two_hosts import boottime
+from tests.process.runner_harness import running_runner
 
 pytestmark = [
     pytest.mark.lab,
@@ -60,7 +62,9 @@ class Node:
         assert code == 0, output
         return output.strip()
 
-    def send(self, instance, argv, *, inspect=True, environment=(), **parameters):
+    def send(
+        self, instance, argv, *, inspect=True, environment=(), fields=(), **parameters
+    ):
         request = Run(
             run=f"run{next(self._numbers)}",
             argv=tuple(map(str, argv)),
@@ -73,6 +77,7 @@ class Node:
             watch=True,
             leased=True,
             inspect=inspect,
+            **dict(fields),
         )
         self.daemon.send(request)
         return request.run
@@ -94,9 +99,24 @@ class Node:
         assert result.status == 0, result.stderr
         return result
 
-    def unit(self, name, action):
+    def unit(self, name, action, **fields):
         argv = (sys.executable, "-m", UNIT_PROGRAM, name, action)
-        return self.result(self.send(name, argv))
+        is_probe = action != "stop"
+        return self.result(self.send(name, argv, inspect=is_probe, fields=fields))
+
+    def stop(self, instance, script="true", **fields):
+        fields = {"timeout": 1.0, **fields}
+        return self.script(instance, "stop", script, inspect=False, fields=fields)
+
+    def monitor(self, instance, script="true"):
+        fields = {"recheck": True}
+        return self.script(instance, "monitor", script, inspect=False, fields=fields)
+
+    def has_stop_record(self, instance):
+        return StopRecords.beside(self.runner.socket).read(instance) is not None
+
+    def has_address(self, ip):
+        return f" {ip}/" in self.sh("ip -o address show")
 
     def kill(self, instance):
         arguments = json.dumps([[instance], self.cgroups, str(self.runner.socket)])
@@ -131,21 +151,26 @@ def _enter(host):
     return ("nsenter", f"--target={host.pid}", "--all", "--", *join)
 
 
+@contextmanager
+def running_guard(host, path):
+    """Start a guard on the host, and connect to it as the daemon."""
+    command = (*_enter(host), sys.executable, "-m", "clusterd.guard", "--socket", path)
+    with subprocess.Popen(command) as guard:
+        try:
+            wait_until("the guard listens", path.exists)
+            with closing(GuardConnection(path)) as connection:
+                connection.request(verb="attach")
+                yield connection
+        finally:
+            guard.kill()
+
+
 @pytest.fixture(scope="module")
 def nodes(host, directory):
     """Start a runner with cgroups and one without, which share a guard."""
     path = directory / "guard.sock"
-    command = (*_enter(host), sys.executable, "-m", "clusterd.guard", "--socket", path)
     with ExitStack() as stack:
-        guard = stack.enter_context(subprocess.Popen(command))
-        stack.callback(guard.kill)
-        deadline = time.monotonic() + TIMEOUT
-        while not path.exists():
-            assert time.monotonic() < deadline, "the guard does not listen"
-            time.sleep(0.01)
-        connection = GuardConnection(path)
-        stack.callback(connection.close)
-        connection.request(verb="attach")
+        connection = stack.enter_context(running_guard(host, path))
         connection.lease(3600)
         found = {}
         for name, cgroups in (("cgroups", CGROUPS), ("plain", None)):
@@ -444,7 +469,7 @@ def test_units_are_classified_by_what_killing_them_achieves(node, disk):
 
     assert {unit: node.unit(unit, "start").evidence for unit in expected} == expected
     for unit in expected:
-        node.script(unit, "stop", "true")  # Drops the evidence of the start.
+        node.script(unit, "monitor", "exit 7")  # Drops the evidence of the start.
     assert {unit: node.unit(unit, "status").evidence for unit in expected} == expected
 
     node.kill("plain")
@@ -464,3 +489,192 @@ def test_kill_pass_spares_a_teardown_child_with_a_cleared_environment(nodes, nam
 
     node.sh(f"touch {gate}")
     assert node.result(stop).status == 0
+
+
+def test_stop_that_leaves_a_process_fails_until_it_is_killed(any_node, name):
+    pid = f"/run/{name}"
+    any_node.script(name, "start", f"env -i setsid sleep 1007 & echo $! >{pid}")
+    left = (f"process {any_node.sh(f'cat {pid}')} (sleep)",)
+
+    first = any_node.stop(name)
+    assert (first.status, first.leftovers) == (1, left)
+    assert f"the node still has {left[0]}" in first.stderr
+    assert any_node.count("sleep 1007") == 1
+    assert any_node.has_stop_record(name)
+
+    forced = any_node.stop(name, forced=True)
+    assert (forced.status, forced.leftovers, forced.removed) == (0, (), left)
+    assert any_node.count("sleep 1007") == 0
+    assert not any_node.has_stop_record(name)
+
+
+@pytest.mark.parametrize("script", ["exit 1", "setsid sleep 1008 & exec sleep 1008"])
+def test_forced_stop_that_fails_or_times_out_reports_nothing_left(node, name, script):
+    node.script(name, "start", "setsid sleep 1008 &")
+
+    result = node.stop(name, script, forced=True)
+
+    assert result.status != 0
+    assert result.leftovers == ()
+    assert node.count("sleep 1008") == 0
+
+
+def test_stop_waits_for_a_process_that_exits_late_and_spares_epmd(any_node, name):
+    gate = f"/run/{name}"
+    any_node.sh(f"mkdir {gate}.d; cp /bin/sleep {gate}.d/epmd")
+    daemon = f"setsid sh -c '{_wait_for(gate)}; sleep 0.3; touch {gate}.done' &"
+    any_node.sh("mount -o remount,exec /run")
+    any_node.script(name, "start", f"setsid {gate}.d/epmd 1009 & {daemon}")
+
+    result = any_node.stop(name, f"touch {gate}", timeout=20.0)
+
+    assert (result.status, result.leftovers) == (0, ())
+    any_node.sh(f"test -e {gate}.done")
+    assert any_node.count(f"{gate}.d/epmd 1009") == 1
+
+
+def test_address_left_after_a_crash_fails_the_stop_until_it_is_removed(node, name):
+    ip = "192.0.2.40"
+    node.script(name, "start", f"ip address add {ip}/24 dev eth0", address=ip)
+    node.monitor(name, "exit 7")
+
+    first = node.stop(name)
+    assert (first.status, first.leftovers) == (1, (f"address {ip} on eth0",))
+    assert node.has_address(ip)
+
+    assert node.stop(name, forced=True).status == 0
+    assert not node.has_address(ip)
+    assert node.has_address("192.0.2.1")
+
+
+def test_mount_that_is_left_fails_stops_and_probes_until_unmounted(node, name, disk):
+    node.script(name, "start", f"mount {disk} /srv/disk", directory="/srv/disk")
+
+    forced = node.stop(name, forced=True)
+    probe = node.script(name, "monitor", "exit 7", fields={"timeout": 1.0})
+
+    assert (forced.status, forced.leftovers) == (1, ("mount /srv/disk",))
+    assert probe.status == 1
+    assert node.has_stop_record(name)
+    assert node.stop(name, "umount /srv/disk", timeout=20.0).leftovers == ()
+
+
+@pytest.mark.parametrize(
+    ("settings", "status"),
+    [
+        ({"release": ""}, 1),
+        ({"release": "process"}, 0),
+        ({"release": "", "ignores_failed_stop": True}, 0),
+    ],
+)
+def test_operator_can_allow_an_interface_to_stay(node, name, settings, status):
+    node.script(name, "start", "ip link add kept link eth0 type macvlan", nic="kept")
+
+    result = node.stop(name, **settings)
+
+    node.sh("ip link del kept")
+    assert result.status == status
+
+
+def test_what_only_appears_during_a_start_is_left_alone(node, name, disk):
+    gate, named, other = f"/run/{name}", "192.0.2.41", "192.0.2.42"
+    node.sh(f"echo '{disk} /srv/disk ext4 defaults' >/etc/fstab")
+    script = f"touch {gate}.ready; {_wait_for(gate)}; {DAEMON}"
+    start = node.send_script(name, "start", script, listen=named, data="/srv/disk")
+    node.sh(_wait_for(f"{gate}.ready"))
+    node.script(f"{name}2", "start", f"ip address add {named}/24 dev eth0", ip=named)
+    node.sh(f"ip address add {other}/24 dev eth0; mount /srv/disk; touch {gate}")
+    node.result(start)
+
+    failed = node.stop(name, "exit 1", forced=True)
+    healthy = node.stop(name, timeout=20.0)
+
+    assert len(failed.leftovers) == 3
+    assert (healthy.status, healthy.leftovers) == (0, ())
+    assert node.has_address(named)
+    assert node.has_address(other)
+
+
+@pytest.mark.parametrize("reports", [False, True])
+def test_monitor_notices_a_restart_by_hand(any_node, name, reports):
+    pid = f"/run/{name}"
+    daemon = f"setsid sleep 1010 >/dev/null 2>&1 & echo $! >{pid}"
+    monitor = f"cat {pid} >$CLUSTERD_WATCH" if reports else "true"
+    any_node.script(name, "start", daemon)
+    assert any_node.monitor(name, monitor).evidence == ""
+
+    any_node.sh(f"kill $(cat {pid}); while [ -e /proc/$(cat {pid}) ]; do :; done")
+    any_node.sh(daemon)
+    result = any_node.monitor(name, monitor)
+
+    any_node.kill(name)
+    survivors = any_node.count("sleep 1010")
+    any_node.host.run("sh", "-c", f"kill $(cat {pid})")
+    assert (result.evidence, survivors) == (("", 0) if reports else ("stop", 1))
+
+
+@pytest.mark.parametrize(("release", "status"), [("", 0), ("stop", 1)])
+def test_killed_stop_command_fails_the_stop_of_class_stop(node, name, release, status):
+    unit = name.strip("-").replace("--", "-")
+    text = "[Service]\nExecStart=/bin/sleep 1011\nExecStop=/bin/sh -c 'kill -9 $$$$'\n"
+    node.host.add({f"{unit}.service": text})
+    node.unit(unit, "start", release=release)
+
+    first = node.unit(unit, "stop")
+    node.sh("systemctl daemon-reload")
+    second = node.unit(unit, "stop")
+    node.host.run("systemctl", "reset-failed", unit)
+
+    assert (first.status, second.status) == (status, status)
+    assert node.unit(unit, "stop").status == 0
+
+
+def test_guard_removes_addresses_at_the_time_limit_and_the_stop_fails(host, directory):
+    """This is last: its guard replaces the filter of the other one."""
+    ips = {"slow": "192.0.2.50", "hung": "192.0.2.51"}
+    unit = f"""[Service]
+ExecStartPre=ip address add {ips["slow"]}/24 dev eth0
+ExecStart=sleep infinity
+ExecStop=sleep 100
+ExecStopPost=sleep 1
+ExecStopPost=ip address del {ips["slow"]}/24 dev eth0
+"""
+    agent = f"""case $1 in
+start) ip address add $OCF_RESKEY_address/24 dev eth0 ;;
+stop) {_wait_for("/run/hung")} ;;
+esac"""
+    host.add({"slow.service": unit})
+    place = directory / "cut-off"
+    place.mkdir()
+    path = place / "guard.sock"
+    with (
+        running_guard(host, path) as guard,
+        running_runner(place, "--guard", str(path), prefix=_enter(host)) as runner,
+    ):
+        node = Node(host, runner, None)
+        assert node.unit("slow", "start").evidence == "stop"
+        node.script("hung", "start", agent, address=ips["hung"])
+        assert all(map(node.has_address, ips.values()))
+
+        guard.send(
+            verb="lease",
+            session=1,
+            until=boottime() + 0.5,
+            exclusive=dict.fromkeys(ips, "stop"),
+            stops={each: [0, 100, 0, 2] for each in ips},
+        )
+
+        wait_until(
+            "they are gone", lambda: not any(map(node.has_address, ips.values()))
+        )
+        assert node.has_stop_record("hung"), "its stop is still running"
+        node.sh("touch /run/hung")
+
+        def released():
+            with suppress(TimeoutError):
+                return guard.wait_for_event("released")
+            return None
+
+        assert wait_until("the teardown ends", released)["left"] == ["slow"]
+        assert node.has_stop_record("slow")
+        assert not node.has_stop_record("hung")

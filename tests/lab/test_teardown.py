@@ -39,6 +39,16 @@ END
         ;;
 esac
 """
+WORKER = """\
+#!/bin/sh
+# A daemon with a pid file, which the agent does not report to the cluster.
+case "$1" in
+    start) setsid sleep 1000008 >/dev/null 2>&1 & echo $! >/run/worker ;;
+    stop) [ ! -e /run/worker ] || kill "$(cat /run/worker)"; rm -f /run/worker ;;
+    monitor) [ -e /run/worker ] && kill -0 "$(cat /run/worker)" || exit 7 ;;
+    meta-data) exec "$(dirname "$0")/Flag" meta-data ;;
+esac
+"""
 CONFIGURATION = """\
 cluster: {{name: demo}}
 resources:
@@ -46,6 +56,7 @@ resources:
   upper: {{agent: "test:Flag", params: {{journal: {journal}}}}}
   vip: {{agent: "clusterd:VIP", params: {{ip: {ip}, prefix: 24, nic: eth0}}}}
   app: {{agent: "clusterd:Process", params: {{command: sleep 1000007}}}}
+  worker: {{agent: "test:Worker", params: {{journal: {journal}}}}}
 groups:
   flags: {{members: [lower, upper]}}
   service: {{members: [vip, app]}}
@@ -57,9 +68,10 @@ def running():
     with lab() as built:
         cluster = Cluster(built)
         (cluster.agents / "test").mkdir()
-        agent = cluster.agents / "test/Flag"
-        agent.write_text(AGENT)
-        agent.chmod(0o755)
+        for name, text in (("Flag", AGENT), ("Worker", WORKER)):
+            agent = cluster.agents / "test" / name
+            agent.write_text(text)
+            agent.chmod(0o755)
         cluster.start_all()
         cluster.form(timing="fast")
         file = built.directory / "teardown.yaml"
@@ -154,6 +166,24 @@ def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cl
     broken.unlink()
 
     assert journal(cluster, "start") == [f"start upper {node.name}"]
+
+
+def test_restart_by_hand_changes_the_class_until_the_next_start(cluster):
+    def release():
+        found = cluster.status()["protection"]
+        return next(e["release"] for e in found if e["resource"] == "worker")
+
+    node = holder(cluster, "worker")
+    assert release() == "process"
+
+    restart = "setsid sleep 1000008 >/dev/null 2>&1 & echo $! >/run/new"
+    replace = "old=$(cat /run/worker); mv /run/new /run/worker; kill $old"
+    node.run(["sh", "-c", f"{restart}; {replace}"])
+
+    cluster.wait("class stop", lambda: release() == "stop", TIMEOUT)
+    assert "known processes" in cluster.ctl(node, "status", "-o", "wide").stdout
+    cluster.ctl(node, "resource", "restart", "worker", "--yes", "--wait")
+    cluster.wait("class process", lambda: release() == "process", TIMEOUT)
 
 
 def test_services_in_maintenance_outlast_a_network_fault(cluster):

@@ -13,8 +13,10 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
+from clusterd.host.footprints import ADDRESS, LINK, MOUNT, HostObject
+from clusterd.netlink.addresses import LOOPBACK
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
-from clusterd.runner.evidence.storage import Mount, storage_mounts
+from clusterd.runner.evidence.storage import Mount, is_host_mount, storage_mounts
 from clusterd.runner.evidence.store import FENCE, STOP, Evidence
 
 _RTM_GETLINK, _RTM_GETADDR = 18, 22
@@ -39,6 +41,10 @@ class Change:
     """A start whose parameters contain one of these words claims the change."""
     needs_claim: bool = False
     """The host starts services by itself, so an unclaimed one is usually ignored."""
+    added: HostObject | None = None
+    """What a stop must undo; None for a service."""
+    owner_names: frozenset[str] = frozenset()
+    """Those of `names` that show ownership, and not only use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +56,8 @@ class Snapshot:
     addresses: frozenset[tuple[int, str]]
     """Interface index and IP of addresses without a lifetime. Those of the guard, of
     DHCP and of router advertisements have one."""
+    expiring: frozenset[tuple[int, str]]
+    """The other addresses. Maintenance makes those of the guard permanent."""
     units: frozenset[str]
 
 
@@ -65,10 +73,14 @@ def take_snapshot() -> Snapshot:
     units: list[str] = []
     with suppress(OSError):
         units = os.listdir(_STARTED_UNITS)  # noqa: PTH208  # Twice per start.
+    addresses = dict(_addresses())
     return Snapshot(
         mounts=storage_mounts(),
         links=frozenset(index for index, _ in socket.if_nameindex()),
-        addresses=frozenset(_permanent_addresses()),
+        addresses=frozenset(e for e, is_permanent in addresses.items() if is_permanent),
+        expiring=frozenset(
+            e for e, is_permanent in addresses.items() if not is_permanent
+        ),
         units=frozenset(units),
     )
 
@@ -80,7 +92,14 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
     for mount in now.mounts:
         if mount.device not in devices:
             names = frozenset({mount.point, mount.source})
-            yield Change(Evidence(FENCE, str(mount)), names)
+            yield Change(
+                Evidence(FENCE, str(mount)),
+                names,
+                added=HostObject(MOUNT, mount.point, mount.device),
+                owner_names=names - {mount.point}
+                if is_host_mount(mount.point)
+                else names,
+            )
     yield from _network_changes(before, now)
     for entry in sorted(now.units - before.units):
         unit = entry.removeprefix("invocation:")
@@ -96,7 +115,7 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
 
 def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
     new_links = now.links - before.links
-    new_addresses = now.addresses - before.addresses
+    new_addresses = now.addresses - before.addresses - before.expiring
     if not new_links and not new_addresses:
         return
     links = dict(_links())
@@ -114,27 +133,41 @@ def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
                 f"address {ip} on {link.name} is not removed automatically on quorum"
                 " loss, so the agent must remove it"
             )
-            yield Change(Evidence(STOP, detail), frozenset({ip}))
+            yield Change(
+                Evidence(STOP, detail),
+                frozenset({ip}),
+                added=HostObject(ADDRESS, ip, link.name),
+                # Direct routing keeps a copy on `lo` of every host.
+                owner_names=frozenset({ip} if link.name != LOOPBACK else ()),
+            )
     for index in sorted(new_links):
         if (link := visible.get(index)) and link.kind not in _PROCESS_LINKS:
             detail = (
                 f"network interface {link.name} appeared during the resource's start;"
                 " only the agent's stop action removes it"
             )
-            yield Change(Evidence(STOP, detail), frozenset({link.name}))
+            yield Change(
+                Evidence(STOP, detail),
+                frozenset({link.name}),
+                added=HostObject(LINK, link.name, str(index)),
+                # A device without a kind is hardware that was plugged in.
+                owner_names=frozenset({link.name} if link.kind else ()),
+            )
 
 
-def _permanent_addresses() -> Iterator[tuple[int, str]]:
+def _addresses() -> Iterator[tuple[tuple[int, str], bool]]:
+    """Yield the interface index and IP of each address, and if it is permanent."""
     with closing(NetlinkSocket(socket.NETLINK_ROUTE)) as kernel:
         for body in kernel.dump(_RTM_GETADDR, bytes(_IFADDRMSG.size)):
             family, _, flags, scope, index = _IFADDRMSG.unpack_from(body)
             is_ip = family in (socket.AF_INET, socket.AF_INET6)
             # The kernel adds link-local IPv6 addresses whenever a link comes up.
             is_automatic = family == socket.AF_INET6 and scope == _RT_SCOPE_LINK
-            if is_ip and flags & _IFA_F_PERMANENT and not is_automatic:
+            if is_ip and not is_automatic:
                 found = parse_attributes(body[_IFADDRMSG.size :])
                 packed = found.get(_IFA_LOCAL) or found[_IFA_ADDRESS]
-                yield index, socket.inet_ntop(family, packed)
+                ip = socket.inet_ntop(family, packed)
+                yield (index, ip), bool(flags & _IFA_F_PERMANENT)
 
 
 def _links() -> Iterator[tuple[int, _Link]]:

@@ -8,26 +8,37 @@ The first rule that applies gives the class:
 - `process`: it has processes that the guard will kill;
 - `kernel`: the guard holds an address for it;
 - `stop`: nothing was found that the host can enforce.
+
+A later monitor that succeeds without a known process changes `process` to `stop`.
 """
 
-import socket
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from clusterd.host.agent_addresses import third_party_address_record
 from clusterd.host.cgroups import cgroup_members
-from clusterd.host.guard_protocol import encode, parse_object
 from clusterd.host.process import file_name
-from clusterd.host.process_tracking import TimerSlacks
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.unit_files import uses_systemctl
 from clusterd.host.units import unit_of
 from clusterd.runner.evidence import storage
-from clusterd.runner.evidence.changes import Snapshot, changes_since, take_snapshot
-from clusterd.runner.evidence.claims import claimed_names, mentions_address, unit_facts
+from clusterd.runner.evidence.changes import (
+    Change,
+    Snapshot,
+    changes_since,
+    take_snapshot,
+)
+from clusterd.runner.evidence.claims import (
+    claimed_names,
+    held_addresses,
+    is_address_agent,
+    owning_names,
+    unit_facts,
+)
+from clusterd.runner.evidence.leftovers import LeftoverCheck
 from clusterd.runner.evidence.processes import (
     AdoptionError,
     Process,
@@ -35,14 +46,17 @@ from clusterd.runner.evidence.processes import (
     last_pid,
     lasting,
     pids_since,
+    service_processes,
 )
 from clusterd.runner.evidence.store import (
     FENCE,
     KERNEL,
     PROCESS,
     STOP,
+    STOPPED_CODES,
     Evidence,
     EvidenceStore,
+    printable,
 )
 from clusterd.runner.loop import Loop
 from clusterd.runner.settings import Settings
@@ -53,10 +67,11 @@ SETTLE_TIME = 0.25
 be a daemon started with `&`, or stragglers that are about to exit."""
 
 _POLL_INTERVAL = 0.01
-_GUARD_TIMEOUT = 0.5
-_MAX_GUARD_REPLY = 1 << 20
-"""Bytes. Older guards list the addresses of all resources."""
-_MAX_DETAIL = 200
+_NO_KNOWN_PROCESS = Evidence(
+    STOP,
+    "the monitor succeeds although none of the resource's known processes is left, so"
+    " its agent must stop it",
+)
 
 _RUNNING = {
     "start": (0, 190),
@@ -64,7 +79,6 @@ _RUNNING = {
     "monitor": (0, 8, 190, 191),
     "status": (0,),
 }
-_STOPPED = {"stop": (0,), "migrate_to": (0,), "monitor": (7,), "status": (1, 2, 3)}
 """Exit codes by action: OCF for `monitor`, LSB for `status`."""
 
 
@@ -80,6 +94,7 @@ class _Inspection:
     error: OSError | None = None
     agent_group: int = 0
     settle_until: float = 0.0
+    changes: list[Change] | None = None
 
     @property
     def is_start(self) -> bool:
@@ -90,15 +105,22 @@ class Inspector:
     """Adds release evidence to the results of runs that ask for it."""
 
     def __init__(
-        self, loop: Loop, settings: Settings, timer_slacks: TimerSlacks
+        self,
+        loop: Loop,
+        settings: Settings,
+        finder: ProcessFinder,
+        leftovers: LeftoverCheck,
     ) -> None:
         self._loop = loop
         self._settings = settings
-        self._finder = ProcessFinder(settings.cgroup, timer_slacks)
+        self._finder = finder
+        self._leftovers = leftovers
         self._store = EvidenceStore(settings.directory / "evidence")
         self._inspections: dict[str, _Inspection] = {}
         self._starts: dict[str, Run] = {}
         """All starts under way, also of resources that are not inspected."""
+        self._main_processes: dict[str, Process] = {}
+        """While an instance's is alive, its monitors need no inspection."""
 
     def begin(self, request: Run) -> None:
         """Record the state of the host just before the agent is spawned."""
@@ -106,11 +128,11 @@ class Inspector:
             for other in self._inspections.values():
                 other.overlapping.append(request)
             self._starts[request.run] = request
-        if not request.inspect:
+        if not request.inspect and not self._needs_recheck(request):
             return
         inspection = self._inspections[request.run] = _Inspection(request)
         inspection.overlapping += (e for e in self._starts.values() if e is not request)
-        if _is_address_agent(request):
+        if is_address_agent(request):
             return
         try:
             inspection.first_pid = last_pid()
@@ -120,6 +142,13 @@ class Inspector:
         except OSError as error:
             inspection.error = error
 
+    def _needs_recheck(self, request: Run) -> bool:
+        """Check before the monitor: a crash during it says nothing about the class."""
+        if not request.recheck or is_address_agent(request):
+            return False
+        main = self._main_processes.get(request.instance)
+        return main is None or main not in lasting([main.pid])
+
     def finish(
         self, request: Run, result: Exited, group: int, report: Callable[[Exited], None]
     ) -> None:
@@ -128,12 +157,15 @@ class Inspector:
         `group` is the process group of the agent that has just answered.
         """
         action = request.argv[-1]
-        if result.status in _STOPPED.get(action, ()):
+        if result.status in STOPPED_CODES.get(action, ()):
             self._store.forget(request.instance)
+            self._main_processes.pop(request.instance, None)
         if self._starts.pop(request.run, None) is not None:
             self._finder.invalidate()
         inspection = self._inspections.get(request.run)
         if inspection is None or result.status not in _RUNNING.get(action, ()):
+            if inspection is not None and inspection.is_start:
+                self._record(inspection, "")  # A failed start may have added things.
             self._inspections.pop(request.run, None)
             report(result)
             return
@@ -144,29 +176,53 @@ class Inspector:
     def _conclude(
         self, inspection: _Inspection, result: Exited, report: Callable[[Exited], None]
     ) -> None:
+        request = inspection.request
         try:
-            evidence = self._classify(inspection)
+            if inspection.error is not None:
+                raise inspection.error
+            evidence = (self._classify if request.inspect else self._recheck)(
+                inspection
+            )
         except OSError as error:
             evidence = Evidence(STOP, f"inspection failed: {error.strerror}")
         if evidence is None:
             again = partial(self._conclude, inspection, result, report)
             self._loop.after(_POLL_INTERVAL, again)
             return
-        request = inspection.request
         del self._inspections[request.run]
-        detail = "".join(c if c.isprintable() else "?" for c in evidence.detail)
-        evidence = replace(evidence, detail=detail[:_MAX_DETAIL])
+        is_process = self._store.release_of(request.instance) == PROCESS
+        if is_process and evidence.release == KERNEL:
+            evidence = _NO_KNOWN_PROCESS
+        evidence = replace(evidence, detail=printable(evidence.detail))
         evidence = self._store.merge(request.instance, evidence)
-        report(
-            replace(result, evidence=evidence.release, evidence_detail=evidence.detail)
-        )
+        self._record(inspection, evidence.release)
+        if evidence.release != PROCESS:
+            self._main_processes.pop(request.instance, None)
+        if request.inspect or evidence.release != PROCESS:
+            result = replace(
+                result, evidence=evidence.release, evidence_detail=evidence.detail
+            )
+        report(result)
+
+    def _record(self, inspection: _Inspection, release: str) -> None:
+        """Save what the next stop must undo."""
+        if is_address_agent(inspection.request):
+            return
+        added = None
+        with suppress(OSError):  # `_classify` has reported that as the evidence.
+            if inspection.is_start:
+                added = [e.added for e in _attributed_changes(inspection) if e.added]
+        self._leftovers.record(inspection.request, release, added)
+
+    def _recheck(self, inspection: _Inspection) -> Evidence | None:
+        """Return the evidence of the processes alone, as `_classify` does."""
+        found = self._find_processes(inspection)
+        return None if found is None else found[1] or _NO_KNOWN_PROCESS
 
     def _classify(self, inspection: _Inspection) -> Evidence | None:
         """Return the evidence; None if it is too early to tell. Raises OSError."""
         request = inspection.request
-        if inspection.error is not None:
-            raise inspection.error
-        if _is_address_agent(request):
+        if is_address_agent(request):
             unheld = Evidence(
                 STOP,
                 "the IP address is not removed automatically on quorum loss, so the"
@@ -179,7 +235,7 @@ class Inspector:
         pids, by_processes = found
         if device := storage.open_block_device(pids):
             return Evidence(FENCE, device)
-        change = _attributed_change(inspection)
+        change = next((e.evidence for e in _attributed_changes(inspection)), None)
         if change is not None and change.release == FENCE:
             return change
         if not pids and (named := storage.named_storage(claimed_names(request))):
@@ -208,6 +264,8 @@ class Inspector:
                     " systemd must stop it",
                 )
             members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
+            if alive := lasting(members[:1]):
+                self._main_processes[request.instance] = alive[0]
             return members, Evidence(PROCESS, f"unit {facts.name}")
         pids = self._finder.in_cgroup(request.instance)
         reported = self._reported(inspection)
@@ -233,7 +291,8 @@ class Inspector:
         if not is_settled:
             return None
         pids = {each.pid for each in (*reported, *processes)}
-        main = (reported or processes)[0]
+        main = min(reported or processes, key=lambda each: each.started)
+        self._main_processes[request.instance] = main
         others = f" and {len(pids) - 1} more" if len(pids) > 1 else ""
         detail = f"process {main.pid} ({main.command}){others}"
         return sorted(pids), Evidence(PROCESS, detail)
@@ -249,16 +308,19 @@ class Inspector:
         new = pids_since(inspection.first_pid)
         if not inspection.is_start:
             # What a probe leaves behind is not the service that it found.
-            processes = lasting(known.difference(new))
+            processes = service_processes(known.difference(new))
             if not processes and search:
-                processes = lasting(finder.anywhere(instance).difference(new))
+                # A miss would change the class of a resource that is known to run.
+                find = finder.all_of if inspection.request.recheck else finder.anywhere
+                processes = service_processes(find(instance).difference(new))
             return processes
-        processes = lasting(known | finder.among(instance, new))
+        processes = service_processes(known | finder.among(instance, new))
         if not processes:  # A daemon may have forked and exited while we looked.
             newer = set(pids_since(inspection.first_pid)).difference(new)
-            processes = lasting(finder.among(instance, newer))
+            processes = service_processes(finder.among(instance, newer))
         if not processes and search and instance in self._store:
-            processes = lasting(finder.anywhere(instance))  # It was already running.
+            # It was already running.
+            processes = service_processes(finder.anywhere(instance))
         return processes
 
     def _reported(self, inspection: _Inspection) -> list[Process]:
@@ -275,59 +337,46 @@ class Inspector:
 
     def _held_address(self, request: Run) -> Evidence | None:
         """Return `kernel` evidence if the guard holds an address for the instance."""
-        if self._settings.guard is None or not mentions_address(request):
-            return None
         try:
-            with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as guard:
-                guard.settimeout(_GUARD_TIMEOUT)
-                guard.connect(str(self._settings.guard))
-                guard.send(encode({"verb": "status", "resource": request.instance}))
-                held = parse_object(guard.recv(_MAX_GUARD_REPLY)).get("held")
-        except (OSError, ValueError):
+            held = held_addresses(self._settings.guard, request)
+        except OSError:
             return Evidence(
                 STOP,
                 "automatic removal of the IP address on quorum loss is not confirmed,"
                 " so the agent must remove it",
             )
-        for each in held if isinstance(held, list) else ():
-            if each["resource"] == request.instance:
-                return Evidence(KERNEL, f"{each['address']} on {each['nic']}")
-        return None
+        return Evidence(KERNEL, held[0]) if held else None
 
 
-def _is_address_agent(request: Run) -> bool:
-    """Return whether the agent is known to add an address and do nothing else.
-
-    Its background processes announce the address, and it is never the cause of an
-    overlapping start's mount.
-    """
-    environment = request.environment
-    agent = tuple(map(environment.get, ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")))
-    return agent == ("clusterd", "VIP") or bool(third_party_address_record(environment))
-
-
-def _attributed_change(inspection: _Inspection) -> Evidence | None:
-    """Return the most serious change during a start that the start may have made.
+def _attributed_changes(inspection: _Inspection) -> list[Change]:
+    """Return the changes that a start may have made, the most serious first.
 
     A change belongs to the overlapping starts that name it, or else to all of them.
     A service that nobody names belongs only to the agents that use `systemctl`.
     """
-    if inspection.snapshot is None:
-        return None
-    changes = list(changes_since(inspection.snapshot))
-    if not changes:
-        return None
+    if inspection.changes is None:
+        before = inspection.snapshot
+        changes = [] if before is None else list(changes_since(before))
+        inspection.changes = _attribute(inspection, changes) if changes else []
+    return inspection.changes
+
+
+def _attribute(inspection: _Inspection, changes: list[Change]) -> list[Change]:
     own = claimed_names(inspection.request)
     others = set[str]().union(*map(claimed_names, inspection.overlapping))
-    address_starts = filter(_is_address_agent, inspection.overlapping)
+    owning = owning_names(inspection.request, others)
+    address_starts = filter(is_address_agent, inspection.overlapping)
     own = own.difference(*map(claimed_names, address_starts))  # It only binds to those.
     starts_units = uses_systemctl(Path(inspection.request.argv[0]))
+    found = []
     for change in changes:
         is_suspect = starts_units or not change.needs_claim
         is_unclaimed = is_suspect and change.names.isdisjoint(others)
         if is_unclaimed or not change.names.isdisjoint(own):
-            return change.evidence
-    return None
+            is_owned = not change.owner_names.isdisjoint(owning)
+            added = change.added and replace(change.added, is_owned=is_owned)
+            found.append(replace(change, added=added))
+    return found
 
 
 def _stamp(file: Path) -> tuple[int, int] | None:

@@ -30,6 +30,14 @@ _HELPERS = frozenset(
 )
 """Commands that are never the service: the agent SDK's stand-in parent, and those that
 repeat an address announcement in the background."""
+_SHARED = frozenset(
+    {
+        *("epmd", "conmon", "aardvark-dns", "rpcbind", "rpc.statd"),
+        *("gpg-agent", "dirmngr", "ssh-agent"),
+    }
+)
+"""Daemons that other programs start on demand and leave running, often for the whole
+host."""
 _SHORT_SLEEP = re.compile(rb"[^\0]*sleep\0[1-5]?[0-9](\.[0-9]*)?s?\0")
 """The command line of a `sleep` that ends within a minute."""
 _SCAN_LIFETIME = 5.0
@@ -40,11 +48,12 @@ _MAX_PID_RANGE = 500
 
 @dataclass(frozen=True, slots=True)
 class Process:
-    """A live process: its id, command name and process group."""
+    """A live process: its id, command name, process group and start time."""
 
     pid: int
     command: str
     group: int
+    started: int
 
 
 def last_pid() -> int:
@@ -71,16 +80,23 @@ def lasting(pids: Iterable[int]) -> list[Process]:
     for pid in sorted(pids):
         head, _, tail = procfs.read(pid, "stat").rpartition(b")")
         fields = tail.split()  # From field 3 of proc(5).
-        if not fields or fields[0] in (b"Z", b"X") or fields[35] == b"-1":
+        if not fields or fields[35] == b"-1":
             continue  # An exit signal of -1 marks a thread.
+        if fields[0] in (b"Z", b"X") and int(fields[17]) <= 1:
+            continue  # Otherwise another thread is still there, perhaps in a write.
         command = head.partition(b"(")[2].decode(errors="replace")
         if command in _HELPERS:
             continue
         if command != "sleep" or not _SHORT_SLEEP.fullmatch(
             procfs.read(pid, "cmdline")
         ):
-            found.append(Process(pid, command, group=int(fields[2])))
+            found.append(Process(pid, command, int(fields[2]), int(fields[19])))
     return found
+
+
+def service_processes(pids: Iterable[int]) -> list[Process]:
+    """Return the `lasting` processes among `pids`, without shared helper daemons."""
+    return [each for each in lasting(pids) if each.command not in _SHARED]
 
 
 class ProcessFinder:
@@ -91,6 +107,7 @@ class ProcessFinder:
         self._timer_slacks = timer_slacks
         self._scan: dict[str, list[int]] = {}
         self._scan_expires = 0.0
+        self._scan_last_pid = 0
 
     def in_cgroup(self, instance: str) -> set[int]:
         """Return the members of the instance's cgroup."""
@@ -107,13 +124,19 @@ class ProcessFinder:
         """Return all processes with the instance's marker or timer slack."""
         if time.monotonic() >= self._scan_expires:
             slacks = self._timer_slacks.instances_by_slack()
-            self._scan = {}
+            self._scan, self._scan_last_pid = {}, last_pid()
             for pid in procfs.pids():
                 for owner in {marker_of(pid), slacks.get(slack_of(pid) or 0)}:
                     if owner:
                         self._scan.setdefault(owner, []).append(pid)
             self._scan_expires = time.monotonic() + _SCAN_LIFETIME
         return self.among(instance, self._scan.get(instance, ()))
+
+    def all_of(self, instance: str) -> set[int]:
+        """Return what a kill pass would find, also if it is newer than the scan."""
+        scanned = self.anywhere(instance)
+        newer = self.among(instance, pids_since(self._scan_last_pid))
+        return scanned | newer | self.in_cgroup(instance)
 
     def invalidate(self) -> None:
         """Discard the shared scan, because a start has created processes."""
@@ -142,6 +165,7 @@ class ProcessFinder:
             family = _family(pid)
             if family <= done:
                 break
+        self._scan.setdefault(instance, []).extend(done)
         return done
 
     def _check_adoptable(self, pid: int, family: Collection[int]) -> None:

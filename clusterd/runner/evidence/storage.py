@@ -80,6 +80,13 @@ def named_storage(words: Collection[str]) -> str:
     return ""
 
 
+def is_host_mount(point: str) -> bool:
+    """Return whether the host mounts this by itself: at boot, or on access."""
+    lines = _read("/proc/self/mountinfo").splitlines()
+    triggers = (_unescape(e.split(" ")[4]) for e in lines if " - autofs " in e)
+    return point in _boot_mounts() or any(map(Path(point).is_relative_to, triggers))
+
+
 def open_block_device(pids: Iterable[int]) -> str:
     """Describe a block device that one of the processes has open; empty if none."""
     for pid in pids:

@@ -13,6 +13,11 @@ from clusterd.host.process import file_name
 
 KERNEL, PROCESS, STOP, FENCE = _BY_CAUTION = ("kernel", "process", "stop", "fence")
 
+STOPPED_CODES = {"stop": (0,), "migrate_to": (0,), "monitor": (7,), "status": (1, 2, 3)}
+"""Exit codes by action: OCF for `monitor`, LSB for `status`."""
+
+_MAX_DETAIL = 200
+
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
@@ -42,6 +47,10 @@ class EvidenceStore:
         """Return whether the instance has been seen running since its last stop."""
         return instance in self._known
 
+    def release_of(self, instance: str) -> str:
+        """Return the stored class; empty if there is none."""
+        return self._known[instance].release if instance in self._known else ""
+
     def merge(self, instance: str, new: Evidence) -> Evidence:
         """Store `new` unless the stored class is more cautious; return the result."""
         old = self._known.get(instance)
@@ -61,6 +70,11 @@ class EvidenceStore:
         if self._known.pop(instance, None) is not None:
             with suppress(OSError):
                 (self._directory / file_name(instance)).unlink()
+
+
+def printable(text: str) -> str:
+    """Return text from the host, such as a command name, in a form fit for the log."""
+    return "".join(c if c.isprintable() else "?" for c in text[:_MAX_DETAIL])
 
 
 def _caution(evidence: Evidence) -> int:

@@ -1,14 +1,17 @@
 """What a node sees after a stop or a monitor reaches the log."""
 
+from dataclasses import replace
+
 import pytest
 
-from clusterd.executor.inputs import AgentExited
+from clusterd.executor.inputs import AgentExited, Noticed
+from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
 from clusterd.state.formats import FORMAT_3
 from tests.unit.node import harness
-from tests.unit.node.configured import running
+from tests.unit.node.configured import apply, running
 from tests.unit.node.harness import N1, N2, N3, one_vip
 from tests.unit.node.remote.site import R1, Site, placed
 
@@ -65,3 +68,46 @@ def test_stop_that_reports_a_degraded_resource_has_failed(status):
     assert not any(world.computers[each].active for each in (N2, N3))
     del world.computers[N1].faults["app", "stop"]
     world.until(lambda: any(world.computers[each].active for each in (N2, N3)))
+
+
+@pytest.mark.parametrize(
+    "monitor", ["{interval: 1s}", "{interval: 1s, enabled: false}"]
+)
+def test_monitor_without_a_known_process_changes_the_guards_rule(monitor):
+    world = harness.three()
+    computer = world.computers[N1]
+    run = computer.run
+
+    def run_and_inspect(effect, wall):
+        exited = run(effect, wall)
+        is_start = effect.action == "start"
+        return replace(exited, evidence=Release.PROCESS) if is_start else exited
+
+    computer.run = run_and_inspect
+    apply(world, APP.format(more=f"operations: {{monitor: {monitor}}}"))
+    assert computer.leases[-1].exclusive["app"] == "process"
+
+    computer.faults["app", "monitor"] = AgentExited(
+        run="", status=0, evidence=Release.STOP
+    )
+    world.feed(N1, Noticed(instance="app", what="its last process exited"))
+    world.until(lambda: computer.leases[-1].exclusive["app"] == "stop")
+
+    assert computer.executed[-1].recheck
+    assert world.state(N2).status.of(N1, "app").failure is None
+
+
+@pytest.mark.parametrize(
+    ("more", "expected"),
+    [
+        ("", ("", False)),
+        ("meta: {release: process}", ("process", False)),
+        ("operations: {stop: {on-fail: ignore}}", ("", True)),
+    ],
+)
+def test_runner_is_told_the_settings_that_allow_leftovers(more, expected):
+    world = running(APP.format(more=more))
+
+    run = world.computers[N1].executed[-1]
+
+    assert (run.release, run.ignores_failed_stop) == expected

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from clusterd.coordinator.attribute_readers import attribute_readers
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState
@@ -49,7 +50,7 @@ class AttributeDebouncer:
 
     def needs_plan(self, state: ClusterState, agent: str, now: float) -> bool:
         """Tell whether a change by `agent` (empty: a user) needs a new plan now."""
-        if _scheduler_attributes(state) == self._known:
+        if not self._has_changed(state):
             return False
         if not agent or not _has_promoted(state, agent):
             return True
@@ -66,7 +67,11 @@ class AttributeDebouncer:
     def end_delay(self, state: ClusterState) -> bool:
         """End the delay; tell whether the changes need a new plan."""
         self._reset()
-        return _scheduler_attributes(state) != self._known
+        return self._has_changed(state)
+
+    def _has_changed(self, state: ClusterState) -> bool:
+        readers = attribute_readers(state.configuration, state.status.holds)
+        return readers.read(state.status.attributes) != readers.read(self._known)
 
     def _may_wait(self, state: ClusterState) -> bool:
         return all(_has_promoted(state, each) for each in self._changing)
@@ -77,7 +82,7 @@ class AttributeDebouncer:
 
 
 def _scheduler_attributes(state: ClusterState) -> tuple[NodeAttribute, ...]:
-    """Return the attributes that can change a plan."""
+    """Return the attributes that are visible to the scheduler."""
     return tuple(e for e in state.status.attributes if e.kind.affects_scheduling)
 
 

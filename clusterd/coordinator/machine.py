@@ -14,6 +14,7 @@ from functools import partial
 from math import inf
 
 from clusterd.coordinator.attribute_changes import AttributeDebouncer
+from clusterd.coordinator.attribute_readers import attribute_readers
 from clusterd.coordinator.backoff import BackoffTimers
 from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
 from clusterd.coordinator.membership import (
@@ -23,6 +24,7 @@ from clusterd.coordinator.membership import (
     next_release_time,
 )
 from clusterd.coordinator.notifications import PostNotifications, PreNotifications
+from clusterd.coordinator.outdated_plans import unconcerned_part
 from clusterd.coordinator.progress import TransitionProgress, decisions_of
 from clusterd.coordinator.refusals import RefusalBackoff
 from clusterd.coordinator.remote_scheduling import (
@@ -50,20 +52,18 @@ from clusterd.state.command import (
     Record,
     Release,
     SetAttributes,
-    SetRollouts,
     TakeOver,
 )
 from clusterd.state.command_table import Replan, properties_of
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.operations import describe_rejection
 from clusterd.state.protection import verifications
-from clusterd.state.remotes.authorization import is_remote_report
 from clusterd.state.replicated import Replicated
 
 PROPOSAL_RETRY = 1.0
 """Seconds after which an uncommitted membership command is proposed again."""
-DISCARDS_MAX = 2
-"""Consecutive outdated plans after which less trusted senders discard no more."""
+DISCARDS_MAX = 1
+"""Consecutive outdated plans that are discarded whole; changes often come in bursts."""
 LOGGED_CHANGES_MAX = 50
 MAIN_PLAN_PRIORITY = 2.0
 """Seconds for which a busy main plan keeps batches of remote members from planning."""
@@ -83,8 +83,8 @@ class CoordinatorMachine:
         self._plan_id = 0
         self._planning: int | None = None
         self._discards = 0
-        self._must_discard = False
-        """A command that cannot wait has outdated the request."""
+        self._planned_from: ClusterState | None = None
+        """The main plan's nodes, as they were when it was requested."""
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
@@ -123,7 +123,8 @@ class CoordinatorMachine:
         """Stop coordinating; the next coordinator takes over pending operations."""
         self._term = None
         self._in_charge = False
-        self._planning = None
+        self._planning = self._planned_from = None
+        self._discards = 0
         self._progress = None
         self._proposed = {}
         self._post_notifications = PostNotifications()
@@ -154,6 +155,8 @@ class CoordinatorMachine:
             self._dirty = True
         if not self._in_charge:
             return []
+        if self._is_unread(command, context.state):
+            return []
         self._proposed.pop(_proposal_key(command), None)
         is_relevant = properties_of(command).replan is not Replan.NEVER
         if is_relevant and not isinstance(command, Intend):
@@ -164,6 +167,13 @@ class CoordinatorMachine:
         elif own := self._remotes.applied(command, context.state, context.wall):
             effects = self._applied_to_main(own, context)
         return [*effects, *self._advance(context)]
+
+    def _is_unread(self, command: Command, state: Replicated) -> bool:
+        """Tell whether a command sets only attributes that cannot change a plan."""
+        if not isinstance(command, SetAttributes):
+            return False
+        readers = attribute_readers(state.configuration, state.status.holds)
+        return not any(map(readers.of, command.changes))
 
     def _batch_committed(self, command: Intend, context: Context) -> list[Effect]:
         refused = _refused(command, context)
@@ -191,12 +201,7 @@ class CoordinatorMachine:
         self._rollouts.applied(command)
         is_idle = self._progress is None and self._planning is None
         self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
-        if self._needs_new_plan(command, context):
-            self._dirty = True
-            may_wait = properties_of(command).replan is Replan.EVENTUALLY
-            may_wait = may_wait or is_remote_report(command, context.state)
-            self._must_discard |= not may_wait
-        self._must_discard |= isinstance(command, SetRollouts) and self._dirty
+        self._dirty |= self._needs_new_plan(command, context)
         return effects
 
     def _count_refusals(self, command: Intend, context: Context) -> list[Effect]:
@@ -209,7 +214,7 @@ class CoordinatorMachine:
     def planned(
         self, correlation_id: int, transition: Transition, context: Context
     ) -> list[Effect]:
-        """Start executing a plan, unless the state has changed meanwhile."""
+        """Start executing a plan, as far as the state has not changed meanwhile."""
         if self._remotes.is_requested(correlation_id):
             return self._batch_planned(correlation_id, transition, context)
         if correlation_id != self._planning:
@@ -217,45 +222,47 @@ class CoordinatorMachine:
         self._planning = None
         self._dirty |= self._rollouts.is_outdated(transition)
         self._discards = self._discards + 1 if self._dirty else 0
-        if self._dirty and not self._may_begin_outdated(transition, context):
+        if self._dirty and self._discards <= DISCARDS_MAX:
             return self._advance(context)
         transition = self._remotes.main_planned(transition, context.state)
+        delivered = self._pre_notifications.already_delivered(transition)
+        if self._dirty:
+            transition = self._still_valid(transition, context)
         committed = self._rollouts.adopt(transition, context.state, context.wall)
         effects: list[Effect] = [Propose(command=committed)] if committed else []
-        effects += self._execute(correlation_id, transition, context)
-        return [*effects, *self._advance_remotes(context)]
+        effects += self._execute(correlation_id, transition, delivered, context)
+        advance = self._advance if self._dirty else self._advance_remotes
+        return [*effects, *advance(context)]
 
-    def _may_begin_outdated(self, transition: Transition, context: Context) -> bool:
-        """Tell whether to dispatch a plan's first actions before planning again.
-
-        A remote member or a user of the load balancer API would otherwise stop all
-        failovers with a command during every plan. The result is the same as if those
-        commands had arrived a little later.
-        """
-        return (
-            self._discards > DISCARDS_MAX
-            and not self._must_discard
-            and bool(transition.actions)
-            and bool(context.state.remotes or context.state.api_balancers)
-        )
+    def _still_valid(self, transition: Transition, context: Context) -> Transition:
+        """Return the part of an outdated plan to begin before planning again."""
+        assert self._planned_from is not None, "a plan was requested"
+        now = self._main_state(context)
+        return unconcerned_part(transition, self._planned_from, now)
 
     def _batch_planned(
         self, correlation_id: int, transition: Transition, context: Context
     ) -> list[Effect]:
         name = f"{self._term}-{correlation_id}"
-        transition = self._remotes.batch_planned(name, transition, context.state)
+        state, wall = context.state, context.wall
+        transition = self._remotes.batch_planned(name, transition, state, wall)
         effects = self._dispatch_retries(transition, context)
         if transition.actions:
             effects.append(_transition_note(name, transition))
         return [*effects, *self._advance(context)]
 
     def _execute(
-        self, correlation_id: int, transition: Transition, context: Context
+        self,
+        correlation_id: int,
+        transition: Transition,
+        delivered: list[Action],
+        context: Context,
     ) -> list[Effect]:
         self._recheck_wall = transition.recheck_wall
         progress = TransitionProgress(f"{self._term}-{correlation_id}", transition)
-        for action in self._pre_notifications.already_delivered(transition):
-            progress.finish(action)
+        for action in delivered:
+            if action in transition.actions:
+                progress.finish(action)
         main = self._main_state(context)
         if main.scope is not None:
             expiry = next_hold_expiry(context.state, context.wall)
@@ -265,7 +272,8 @@ class CoordinatorMachine:
         unplanned += self._dispatch_retries(transition, context)
         if progress.is_finished:
             self._progress = None
-            if unplanned or transition.waiting or _has_pending_operations(main):
+            is_busy = self._dirty or unplanned or transition.waiting
+            if is_busy or _has_pending_operations(main):
                 return unplanned
             return self._end_moves_and_holds(context)
         self._progress = progress
@@ -442,11 +450,12 @@ class CoordinatorMachine:
 
     def _plan(self, context: Context) -> Plan:
         self._plan_id += 1
-        self._planning, self._must_discard = self._plan_id, False
+        self._planning = self._plan_id
         self._rollouts.plan_requested()
         self._refusals.plan_requested()
         view = context.state.view(has_quorum=True, now_wall=context.wall)
         view = self._remotes.main_input(context.state, view)
+        self._planned_from = view
         view = self._attributes.state_for_planning(view)
         name = f"{self._term}-{self._plan_id}"
         return Plan(correlation_id=self._plan_id, state=view, transition=name)

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Iterable
 from itertools import islice
 
+from clusterd.coordinator.attribute_readers import attribute_readers
 from clusterd.model.activity import may_be_active
 from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.cluster import ClusterState, Scope
@@ -103,11 +104,10 @@ class RemotePartition:
 
     def has_new_attributes(self, state: Replicated, node: NodeName) -> bool:
         """Tell whether a remote member's attributes changed since the last call."""
-        values = tuple(
-            (each.name, each.kind, each.value)
-            for each in state.status.attributes_on(node)
-            if each.kind.affects_scheduling
-        )
+        readers = attribute_readers(state.configuration, state.status.holds)
+        read = readers.read(state.status.attributes_on(node))
+        # With other readers, an attribute may have changed while it was not read.
+        values = (readers, tuple((e.name, e.kind, e.value) for e in read))
         known, self._attributes[node] = self._attributes.get(node), values
         return values != known
 

@@ -9,10 +9,12 @@ from dataclasses import dataclass, replace
 from itertools import chain
 from math import inf
 
+from clusterd.coordinator.outdated_plans import unconcerned_part
 from clusterd.coordinator.remote_partition import RemotePartition
 from clusterd.coordinator.remote_transitions import RemoteTransitions
 from clusterd.model.attribute import AttributeKind
 from clusterd.model.cluster import ClusterState
+from clusterd.model.cluster import Scope as PlanScope
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import ExitCode
@@ -20,6 +22,7 @@ from clusterd.model.rollout import Rollout
 from clusterd.model.status import HoldKind
 from clusterd.model.transition import Transition, Verb
 from clusterd.policy.remotes.independence import dependencies_of
+from clusterd.policy.remotes.slices import with_remotes
 from clusterd.state import command as commands
 from clusterd.state.command import Command
 from clusterd.state.command_table import Scope, properties_of
@@ -36,6 +39,9 @@ class _Request:
     """The batch that is being planned."""
 
     correlation_id: int
+    batch: frozenset[NodeName]
+    view: ClusterState
+    """The whole state at the time of the request."""
     nodes: set[NodeName]
     """Its members, without those that have changed since."""
     has_old_context: bool = False
@@ -53,6 +59,8 @@ class RemoteScheduler:
         self._waiting: set[NodeName] = set()
         self._alone: set[NodeName] = set()
         """The members of a batch on which the scheduler failed."""
+        self._discarded: set[NodeName] = set()
+        """The members whose latest plan was outdated when it arrived."""
         self._recheck_wall: dict[NodeName, float] = {}
         self._poll_at = 0.0
         self._request: _Request | None = None
@@ -285,8 +293,13 @@ class RemoteScheduler:
         batch = self._take_batch(state)
         if not batch:
             return None
-        self._request = _Request(correlation_id=correlation_id, nodes=set(batch))
         view = state.view(has_quorum=True, now_wall=wall)
+        self._request = _Request(
+            correlation_id=correlation_id,
+            batch=frozenset(batch),
+            view=view,
+            nodes=set(batch),
+        )
         return self.partition.batch_input(state, view, batch)
 
     def _take_batch(self, state: Replicated) -> list[NodeName]:
@@ -333,9 +346,9 @@ class RemoteScheduler:
         return request is not None and request.correlation_id == correlation_id
 
     def batch_planned(
-        self, name: str, transition: Transition, state: Replicated
+        self, name: str, transition: Transition, state: Replicated, wall: float
     ) -> Transition:
-        """Start a batch's plan; return the part for the members that did not change."""
+        """Start a batch's plan; return the part that is still valid."""
         request, self._request = self._request, None
         assert request is not None, "checked with `is_requested`"
         nodes = request.nodes
@@ -351,7 +364,42 @@ class RemoteScheduler:
                 self._waiting.add(node)
                 if request.has_old_context:
                     self._unchecked[node] = None
-        return _restricted(transition, nodes)
+        current = _restricted(transition, nodes)
+        if not (changed := self._discard_or_keep(request, transition)):
+            return current
+        view = state.view(has_quorum=True, now_wall=wall)
+        first = self._first_actions(_restricted(transition, changed), request, view)
+        self.transitions.start(name, first, changed)
+        return replace(
+            current,
+            actions=(*current.actions, *first.actions),
+            retries=(*current.retries, *first.retries),
+            probes=(*current.probes, *first.probes),
+        )
+
+    def _discard_or_keep(
+        self, request: _Request, transition: Transition
+    ) -> list[NodeName]:
+        """Queue the changed members with work; return those outdated once before."""
+        busy = {each.node for each in transition.actions}
+        busy.update(each.node for each in transition.retries)
+        busy.update(each.node for each in transition.probes)
+        outdated = (request.batch - request.nodes) & busy
+        changed = sorted(filter(self.partition.is_separate, outdated))
+        self._changed.update(dict.fromkeys(changed))
+        again = [each for each in changed if each in self._discarded]
+        self._discarded = (self._discarded - request.batch).union(changed)
+        return again
+
+    def _first_actions(
+        self, transition: Transition, request: _Request, view: ClusterState
+    ) -> Transition:
+        """Return what may be done for changed members before they are planned again."""
+        included = request.batch | self.partition.in_main_plan
+        scope = PlanScope(is_batch=True)
+        before, after = (with_remotes(e, included, scope) for e in (request.view, view))
+        valid = unconcerned_part(transition, before, after)
+        return replace(valid, actions=tuple(e for e in valid.actions if not e.after))
 
     def batch_failed(self) -> None:
         """Queue the members of a failed plan last, and singly to isolate the cause."""

@@ -17,8 +17,6 @@ class Replan(Enum):
 
     NEVER = auto()
     ALWAYS = auto()
-    EVENTUALLY = auto()
-    """Always, but a stream of these commands must not hold up a failover."""
     CONDITIONAL = auto()
     """The coordinator decides, from the command and the running transition."""
 
@@ -91,7 +89,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.Finalize: _Row(Replan.ALWAYS, Scope.ALL, _none, _ANY),
     c.Destroy: _Row(Replan.ALWAYS, Scope.NAMED, _node, _ANY),
     c.Configure: _Row(Replan.ALWAYS, Scope.CONFIGURATION, _none, _NO_WITNESS),
-    c.SetApiBalancer: _Row(Replan.EVENTUALLY, Scope.CONFIGURATION, _none, _NO_WITNESS),
+    c.SetApiBalancer: _Row(Replan.ALWAYS, Scope.CONFIGURATION, _none, _NO_WITNESS),
     c.Restore: _Row(Replan.ALWAYS, Scope.CONFIGURATION, _none, _NO_WITNESS),
     c.ConfirmRestore: _Row(Replan.ALWAYS, Scope.ALL, _none, _ANY),
     c.SetFile: _Row(Replan.ALWAYS, Scope.NAMED, _none, _NO_WITNESS),

@@ -8,7 +8,7 @@ import math
 
 from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
 from clusterd.model.membership import Member
-from clusterd.model.names import InstanceName, NodeName, history_name
+from clusterd.model.names import InstanceName, history_name
 from clusterd.model.remote_placement import attribute_refusal
 from clusterd.model.result import (
     LEFTOVERS_MAX,
@@ -66,24 +66,6 @@ def authorize(
             return RemoveMember(node=member.name, author=_author(member), wall=wall)
         case _:
             return _forbidden(member, "change the cluster or another node")
-
-
-def is_remote_report(command: Command, state: Replicated) -> bool:
-    """Tell whether a command is of a kind that remote members can repeat at will."""
-    nodes: list[NodeName | None] = []
-    match command:
-        case Record(results=results):
-            nodes += (each.node for each in results)
-        case SetAttributes(changes=changes):
-            nodes += (e.node if e.kind in _ATTRIBUTE_KINDS else None for e in changes)
-        case SetHold(hold=Hold(kind=HoldKind.STANDBY, node=node)):
-            nodes.append(node)
-        case ClearHold(kind=HoldKind.STANDBY, node=node):
-            nodes.append(node)
-        case _:
-            return False
-    members = (state.member(each) if each else None for each in nodes)
-    return all(each is not None and each.is_remote for each in members)
 
 
 def _author(member: Member) -> str:

@@ -7,7 +7,9 @@ from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
 from clusterd.coordinator.machine import PROPOSAL_RETRY, CoordinatorMachine
 from clusterd.coordinator.progress import COMMIT_TIMEOUT
 from clusterd.model.attribute import AttributeChange, AttributeKind
-from clusterd.model.names import InstanceName
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import InstanceName, ResourceName
+from clusterd.model.resource import Clone
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.transition import Action, ActionKind, Transition
@@ -26,7 +28,7 @@ from clusterd.state.command import (
     TakeOver,
 )
 from tests.unit.coordinator.scene import Scene
-from tests.unit.state.log import N1, N2, N3, VIP, a_result
+from tests.unit.state.log import DB, N1, N2, N3, VIP, a_primitive, a_result
 
 TERM = 7
 START = Operation(
@@ -350,8 +352,17 @@ def score(value: str, kind: AttributeKind = AttributeKind.TRANSIENT) -> SetAttri
     return SetAttributes(changes=(change,), agent="db")
 
 
-def test_changed_attribute_triggers_a_new_plan() -> None:
+def with_promotable_db() -> Harness:
+    """Return a coordinator for a configuration that reads the scores of db."""
     harness = Harness()
+    clone = Clone(name=ResourceName("dbs"), child=a_primitive(DB), promotable=True)
+    log = harness.scene.log
+    log.state = replace(log.state, configuration=Configuration(resources=(clone,)))
+    return harness
+
+
+def test_changed_attribute_triggers_a_new_plan() -> None:
+    harness = with_promotable_db()
     harness.take_over()
     harness.planned(1)
 
@@ -360,7 +371,7 @@ def test_changed_attribute_triggers_a_new_plan() -> None:
 
 def promoted_db() -> Harness:
     """Return a coordinator that has planned with db promoted on n1."""
-    harness = Harness()
+    harness = with_promotable_db()
     harness.take_over()
     change = replace(START, instance=InstanceName("db"), exclusive=False, release="")
     for name in ("start", "promote"):
@@ -409,7 +420,7 @@ def test_debounced_scores_are_hidden_from_unrelated_plans() -> None:
 
 
 def test_unchanged_attribute_triggers_no_plan() -> None:
-    harness = Harness()
+    harness = with_promotable_db()
     harness.take_over()
     harness.planned(1)
     harness.commit(score("10"))
@@ -419,7 +430,7 @@ def test_unchanged_attribute_triggers_no_plan() -> None:
 
 
 def test_private_attribute_triggers_no_plan() -> None:
-    harness = Harness()
+    harness = with_promotable_db()
     harness.take_over()
     harness.planned(1)
 

@@ -70,7 +70,7 @@ def test_report_during_every_plan_does_not_prevent_a_failover(
 
     def slow_planner(request: Plan) -> Transition:
         if kind == "attribute":
-            _set(site, C1, "load", "value++")
+            _set(site, C1, "site-name", "value++")
         elif site.log.state.status.history["c1/nova"].recurring:
             site.report(C1, "nova", ExitCode.GENERIC_ERROR)
         return plan(request.state)

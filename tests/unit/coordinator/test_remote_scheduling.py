@@ -99,7 +99,7 @@ def test_unchanged_attribute_causes_no_plan() -> None:
     site = settled()
     kind = AttributeKind.TRANSIENT
     ping = SetAttributes(
-        changes=(AttributeChange(node=C1, name="ping", kind=kind, value="1"),)
+        changes=(AttributeChange(node=C1, name="site-name", kind=kind, value="1"),)
     )
     site.commit(ping)
     assert len(site.settle().requests) == 1

@@ -25,6 +25,7 @@ from typing import NoReturn, cast
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Json
+from clusterd.host.interpreter import PYTHON, module_command
 from clusterd.installer.errors import InstallerError
 
 PORT = 17447
@@ -35,7 +36,6 @@ _SOCKET_PATH_MAX = 107
 _UNSHARE = ("unshare", "--map-root-user", "--pid", "--mount-proc", "--kill-child")
 _INIT = 'mount -t tmpfs run /run && { "$@" </dev/null & cat; }'
 """PID 1 of a node. When `cat` reads end of file, the kernel kills all the others."""
-_PYTHON = (sys.executable, "-P")
 _POWER = """\
 import socket, sys
 with socket.socket(socket.AF_UNIX) as control:
@@ -71,7 +71,7 @@ class TrialNode:
             return
         names = ("data", "run", "secrets", "agents")
         places = [f"--{each}={self._directory / each}" for each in names]
-        daemon = [*_PYTHON, "-m", "clusterd", *places]
+        daemon = module_command("clusterd", *places)
         with (self._directory / "log").open("ab") as log:
             self._init = subprocess.Popen(  # noqa: S603
                 [*_UNSHARE, "sh", "-c", _INIT, "init", *daemon],
@@ -187,10 +187,10 @@ def _write_commands(directory: Path, nodes: Sequence[TrialNode]) -> dict[str, st
     commands = directory / "bin"
     commands.mkdir()
     main = "import sys; from clusterd.cli.main import main; sys.argv[0] = 'clusterctl'"
-    clusterctl = [*_PYTHON, "-c", f"{main}; main()"]
+    clusterctl = [*PYTHON, "-c", f"{main}; main()"]
     scripts = {
         "clusterctl": clusterctl,
-        "power": [*_PYTHON, "-c", _POWER, str(directory / "power.sock")],
+        "power": [*PYTHON, "-c", _POWER, str(directory / "power.sock")],
         **{e.name: ["env", f"CLUSTERD_SOCKET={e.socket}", *clusterctl] for e in nodes},
     }
     for name, words in scripts.items():

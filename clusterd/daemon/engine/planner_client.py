@@ -6,13 +6,13 @@ import itertools
 import os
 import pickle
 import socket
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 from clusterd.api.backend import WorkerProcess
 from clusterd.config.loader import Loaded
 from clusterd.host.build import LOADED_BUILD
+from clusterd.host.interpreter import module_command
 from clusterd.host.planner_frames import (
     FORK_CHANNEL,
     LENGTH,
@@ -156,7 +156,7 @@ class PlannerClient:
     async def _run_once(self) -> None:
         ours, theirs = socket.socketpair()
         with ours, theirs:
-            argv = [sys.executable, "-m", "clusterd.planner", str(_CHANNEL)]
+            argv = [*module_command("clusterd.planner", str(_CHANNEL))]
             if self._directory is not None:
                 argv.append(str(self._directory))
             assert self._forks is not None, "the client is started"

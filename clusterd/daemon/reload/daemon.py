@@ -11,7 +11,6 @@ import json
 import os
 import signal
 import socket
-import sys
 from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
@@ -19,6 +18,7 @@ from pathlib import Path
 from clusterd.daemon.reload.successor import ReloadError, Successor, start_successor
 from clusterd.daemon.systemd import notify
 from clusterd.host.files import write_atomically
+from clusterd.host.interpreter import own_command
 from clusterd.host.process import process_start_time
 from clusterd.model.note import Level, Note
 
@@ -112,7 +112,7 @@ class Reloader:
         return None
 
     async def _prepare_successor(self) -> None:
-        command = [sys.executable, *sys.orig_argv[1:]]
+        command = own_command()
         try:
             successor = await start_successor(command, self._get_socket_fd())
         except ReloadError as error:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from clusterd.host.handover import RELOAD_VARIABLE
+from clusterd.host.interpreter import interpreter_arguments, own_command
 
 NEED_REBOOT = ("data", "run", "secrets", "cgroup", "watchdog")
 """Options that the guard, the runner or running resources also depend on."""
@@ -44,8 +45,9 @@ def adopt_unit_options(parse: Callable[[list[str]], argparse.Namespace]) -> None
             f"the unit changes {', '.join(changed)}, which a reload cannot apply;"
             " reboot this node, or undo the change"
         )
-    program = sys.orig_argv[1 : len(sys.orig_argv) - len(running)]
-    os.execv(sys.executable, [sys.executable, *program, *wanted])  # noqa: S606
+    command = own_command()
+    program = command[: len(command) - len(running)]
+    os.execv(sys.executable, [*program, *wanted])  # noqa: S606
 
 
 def daemon_arguments(command: Sequence[str]) -> list[str] | None:
@@ -64,7 +66,8 @@ def _unit_arguments() -> list[str] | None:
         return None
     main = os.fsdecode(Path(f"/proc/{pid}/cmdline").read_bytes()).split("\0")
     arguments = daemon_arguments(commands[0][1])
-    if arguments is None or main[1:-1] != sys.orig_argv[1:]:
+    is_copy = interpreter_arguments(main[:-1]) == interpreter_arguments(sys.orig_argv)
+    if arguments is None or not is_copy:
         return None
     if _has_unloaded_changes():
         sys.exit("the unit was changed on disk; run `systemctl daemon-reload` first")

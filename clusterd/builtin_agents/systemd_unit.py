@@ -5,9 +5,9 @@ waits for pending jobs.
 """
 
 import os
-import sys
 
 import clusterd
+from clusterd.host.interpreter import module_command
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotInstalled, NotRunning
 from clusterd.ocf.process import (
@@ -87,7 +87,7 @@ class SystemdUnit:
         tree = os.path.dirname(os.path.dirname(clusterd.__file__))  # noqa: PTH120  # pathlib costs 9 ms.
         ours = {"CLUSTERD_TIMEOUT": f"{limit:g}", "PYTHONPATH": tree}
         environment = {**self._call.environment, **ours, "CLUSTERD_WATCH": watch}
-        argv = [sys.executable, "-m", _PROGRAM, self._name, action]
+        argv = module_command(_PROGRAM, self._name, action)
         done = run_command(argv, limit, environment=environment)
         if done.status == 0:
             return

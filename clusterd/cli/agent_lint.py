@@ -137,8 +137,14 @@ def _check_sdk_interpreter(words: list[str]) -> Iterator[Finding]:
         return
     try:
         command = [*words, "-c", "import clusterd.ocf"]
+        environment = {**os.environ, "PYTHONSAFEPATH": "1"}
         done = subprocess.run(  # noqa: S603  # The agent is run anyway.
-            command, capture_output=True, cwd="/", timeout=_DEFAULT_TIMEOUT, check=False
+            command,
+            capture_output=True,
+            cwd="/",
+            env=environment,
+            timeout=_DEFAULT_TIMEOUT,
+            check=False,
         )
         if done.returncode == 0:
             return

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 from clusterd.host.guard_protocol import encode, stops_object
+from clusterd.host.interpreter import module_command
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.stop_records import StopRecords
@@ -38,7 +39,7 @@ class LocalHost:
             job.seek(0)
             self._teardown = os.posix_spawn(
                 sys.executable,
-                [sys.executable, "-m", module, str(self._socket)],
+                module_command(module, str(self._socket)),
                 {**os.environ, "CLUSTERD_TEARDOWN": "1"},
                 file_actions=[(os.POSIX_SPAWN_DUP2, job.fileno(), 0)],
                 setsid=True,

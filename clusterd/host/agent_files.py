@@ -13,6 +13,7 @@ from pathlib import Path
 
 from clusterd.agents import fence, lsb
 from clusterd.agents.unit_name import UNIT_PROGRAM
+from clusterd.host.interpreter import module_command
 from clusterd.host.package_data import PACKAGE_DATA
 from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import find_unit, is_systemd_running, unit_of_script
@@ -98,7 +99,7 @@ def agent_argv(
         return (str(file), action)
     if name.standard == "fence":
         return (str(file),)
-    program = (sys.executable, "-m", UNIT_PROGRAM)
+    program = module_command(UNIT_PROGRAM)
     if not is_init_script(name, file):
         return (*program, name.type, lsb.argument(action))
     # A script elsewhere has nothing to do with a unit that happens to have its name.

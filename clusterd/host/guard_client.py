@@ -11,7 +11,6 @@ import contextlib
 import os
 import signal
 import socket
-import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -35,6 +34,7 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
+from clusterd.host.interpreter import module_command
 from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
@@ -150,7 +150,7 @@ class GuardClient:
 
     def command(self) -> list[str]:
         """Return the command line of a new guard."""
-        program = [sys.executable, "-m", "clusterd.guard"]
+        program = module_command("clusterd.guard")
         return [*program, "--socket", str(self._path), *self.arguments]
 
     @contextlib.contextmanager

@@ -14,7 +14,6 @@ import asyncio
 import contextlib
 import os
 import socket
-import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -39,6 +38,7 @@ from clusterd.host.agent_files import (
 from clusterd.host.build import unreported_build
 from clusterd.host.clock import wall_time
 from clusterd.host.detached import DetachedSupervisor
+from clusterd.host.interpreter import module_command
 from clusterd.host.supervisor import FileAction
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
@@ -92,7 +92,7 @@ class RunnerSettings:
             "--tools": self.tools,
             "--secrets": self.secrets,
         }
-        argv = [sys.executable, "-m", "clusterd.runner"]
+        argv = [*module_command("clusterd.runner")]
         for name, value in given.items():
             if value is not None:
                 argv += [name, str(value)]

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from clusterd.host import procfs
+from clusterd.host.interpreter import interpreter_arguments
 from clusterd.host.process import process_start_time
 
 MARK = "CLUSTERD_AGENT_MARK"
@@ -95,5 +96,5 @@ def _find_marked(marks: set[str], socket: Path | None) -> Iterator[int]:
 def _is_fork_of_runner(pid: int, socket: Path | None) -> bool:
     if socket is None or pid == os.getpid():
         return False
-    words = procfs.read(pid, "cmdline").split(b"\0")
-    return words[1:5] == [b"-m", b"clusterd.runner", b"--socket", bytes(socket)]
+    words = interpreter_arguments(os.fsdecode(procfs.read(pid, "cmdline")).split("\0"))
+    return words[:4] == ("-m", "clusterd.runner", "--socket", str(socket))

@@ -28,6 +28,7 @@ from types import CodeType, ModuleType
 from typing import NoReturn
 
 from clusterd.agents.unit_name import UNIT_PROGRAM
+from clusterd.host.interpreter import interpreter_arguments
 from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.runner import unit
@@ -38,7 +39,9 @@ _SDK_COMPANIONS = ("clusterd.builtin_agents", "clusterd.netlink")
 _SCRIPT_MAX = 1 << 20
 """Size in bytes above which a script is always executed normally."""
 _KNOWN_MAX = 256
-_UNIT = (sys.executable, "-m", UNIT_PROGRAM)
+_UNIT = ("-m", UNIT_PROGRAM)
+_SEARCH_PATH = sys.path[0 if sys.flags.safe_path else 1 :]
+"""The module search path without the runner's working directory."""
 _REUSABLE = b"is_reusable = True"
 """Text by which a script declares that its process may run further actions."""
 
@@ -87,8 +90,9 @@ class WarmStart:
 
     def choose(self, argv: Sequence[str]) -> Start:
         """Return how to start `argv`. Never raises: exec reports an unusable file."""
-        if tuple(argv[:3]) == _UNIT and self._is_fresh():
-            return Start(argv, partial(_run_unit_program, argv))
+        plain = (argv[0], *interpreter_arguments(argv))
+        if plain[:3] == (sys.executable, *_UNIT) and self._is_fresh():
+            return Start(argv, partial(_run_unit_program, plain))
         program = self._program_of(Path(argv[0])) if self._package else None
         if program is None:
             return Start(argv)
@@ -254,6 +258,7 @@ def _run_unit_program(
     status = 1
     try:
         _reset_process_state(argv[2:], environment)
+        sys.path[:] = _SEARCH_PATH
         status = unit.main(argv[3:])
         sys.stderr.flush()
     # Report it as the interpreter would.
@@ -270,7 +275,7 @@ def _reset_process_state(argv: Sequence[str], environment: Mapping[str, str]) ->
     _replace_environment(environment)
     sys.argv[:] = argv
     # No pathlib here: in a fork, its first use copies many pages.
-    sys.path[0] = os.path.dirname(os.path.realpath(argv[0]))  # noqa: PTH120
+    sys.path[:] = os.path.dirname(os.path.realpath(argv[0])), *_SEARCH_PATH  # noqa: PTH120
     sys.stdin = _stream(0, "r", "surrogateescape")
     sys.stdout = _stream(1, "w", "surrogateescape")
     sys.stderr = _stream(2, "w", "backslashreplace")

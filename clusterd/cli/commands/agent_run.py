@@ -30,6 +30,7 @@ from clusterd.cli.local_agents import (
 from clusterd.cli.options import Duration, combine, complete_agents
 from clusterd.cli.session import Session
 from clusterd.host.agent_files import command_line
+from clusterd.host.interpreter import PYTHON
 from clusterd.host.process import SDK_INTERPRETER
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
@@ -373,7 +374,8 @@ def _trace_command(agent: LocalAgent) -> tuple[str, ...]:
     if program.startswith("python") or program == SDK_INTERPRETER:
         python = command_line(agent.file, "")[0]
         python = command_args[0] if python == str(agent.file) else python
-        return (python, "-c", _PYTHON_TRACER, str(agent.file))
+        isolation = PYTHON[1:] if python == PYTHON[0] else ()  # Older ones lack it.
+        return (python, *isolation, "-c", _PYTHON_TRACER, str(agent.file))
     raise _cannot_trace(f"{agent.file} is neither a shell nor a Python program")
 
 

@@ -6,7 +6,6 @@ The requests of the membership procedures are added by `daemon.membership`.
 import asyncio
 import json
 import subprocess
-import sys
 from collections.abc import Callable
 from functools import partial
 
@@ -16,6 +15,7 @@ from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers import builds, health
 from clusterd.daemon.peers.dispatch import Handlers
 from clusterd.daemon.peers.proxy_calls import ProxyCalls, call_balancers
+from clusterd.host.interpreter import module_command
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.state.file_reports import FileQuery, NodeFiles
@@ -59,8 +59,8 @@ def add_handlers(
 
 def _machine_facts() -> bytes:
     try:
-        done = subprocess.run(
-            (sys.executable, "-m", "clusterd.host.machine_facts"),
+        done = subprocess.run(  # noqa: S603  # A fixed command.
+            module_command("clusterd.host.machine_facts"),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             check=False,

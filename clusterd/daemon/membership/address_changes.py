@@ -22,7 +22,7 @@ from clusterd.daemon.membership.advertised_address import (
     reject_loopback_names,
 )
 from clusterd.daemon.paths import Paths
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.addresses import complete_address, links_of
@@ -165,7 +165,7 @@ class ListeningAddressFollower(AddressFollower):
             return
         override = engine.overrides.active.get(name)
         # A follower that missed its leader's change of address cannot respond to it.
-        if override or engine.machine.facts(boot_time()).is_coordinator:
+        if override or engine.machine.facts(steady_time()).is_coordinator:
             connected = {each.peer for each in engine.links() if each.is_connected}
             await asyncio.gather(*map(self._announce, connected))
         logged = engine.logged_addresses.get(name)

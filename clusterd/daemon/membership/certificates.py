@@ -23,7 +23,7 @@ from pathlib import Path
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.dispatch import PeerDispatcher
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -217,9 +217,9 @@ class CertificateManager:
             if exchange.stage is not Stage.BELIEVE:
                 return f"{by} has begun another CA rotation"
             # A node runs one rotation at a time, so its earlier one has ended.
-            if by != driver and boot_time() - at < ROTATION_LOCKOUT:
+            if by != driver and steady_time() - at < ROTATION_LOCKOUT:
                 return f"{by} began a rotation less than {ROTATION_LOCKOUT:.0f} s ago"
-        self._rotation = (exchange.certificate, driver, boot_time())
+        self._rotation = (exchange.certificate, driver, steady_time())
         try:
             async with self._changing:
                 await self._change_credentials(driver, exchange)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.membership.certificates import sign_for
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NAME_RULE, NodeName, is_valid_name
 from clusterd.net import tls
@@ -41,7 +41,7 @@ class JoinHandler:
 
     async def on_join(self, request: JoinRequest) -> JoinResponse:
         """Add the member or return the reason for refusing. Safe to retry."""
-        if self._engine.machine.facts(boot_time()).leader is None:
+        if self._engine.machine.facts(steady_time()).leader is None:
             # A proposal now could commit after the joining node has given up.
             name = self._engine.identity.name
             return JoinRefused(

@@ -5,7 +5,7 @@ import contextlib
 
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.activity import may_be_active
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -68,7 +68,7 @@ async def step_down(engine: Engine) -> None:
         for each in engine.state().hosts
         if each.state is MemberState.ONLINE and each.name != own and not each.is_remote
     ]
-    if not candidates or not engine.machine.facts(boot_time()).is_leader:
+    if not candidates or not engine.machine.facts(steady_time()).is_leader:
         return
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(TRANSFER_TIMEOUT):
@@ -83,7 +83,7 @@ async def release_lease(engine: AnyEngine) -> None:
     """
     engine.release_exclusive()
     while True:
-        if not engine.machine.facts(boot_time()).lease_valid:
+        if not engine.machine.facts(steady_time()).lease_valid:
             return
         await asyncio.sleep(POLL_INTERVAL)
 
@@ -95,7 +95,7 @@ async def _wait_until_removed(engine: Engine) -> None:
     removed node, so losing the leader also counts as removal.
     """
     while True:
-        facts = engine.machine.facts(boot_time())
+        facts = engine.machine.facts(steady_time())
         if not facts.is_raft_member or facts.leader is None:
             return
         await asyncio.sleep(POLL_INTERVAL)

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, Protocol, TypeVar
 
 from clusterd.daemon.identity import NodeIdentity
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.errors import PeerUnreachableError
@@ -92,11 +92,11 @@ class PeerDispatcher:
         self, call: PeerCall[Q, R], requests: Mapping[NodeName, Q], at_once: int = 0
     ) -> Responses[R]:
         """Run a request on each of these nodes; `at_once` limits the concurrency."""
-        slots, began = asyncio.Semaphore(at_once or len(requests)), boot_time()
+        slots, began = asyncio.Semaphore(at_once or len(requests)), steady_time()
         round_trips = {}
 
         def time_left(request: Q) -> float:
-            spent = boot_time() - began if call.is_timeout_shared else 0.0
+            spent = steady_time() - began if call.is_timeout_shared else 0.0
             return call.seconds(request) - spent
 
         async def ask(node: NodeName, request: Q) -> R | Failure:
@@ -185,9 +185,9 @@ class PeerDispatcher:
 
     async def _wait_for_leader(self) -> bool:
         """Return whether a leader is known; wait briefly for an election to end."""
-        deadline = boot_time() + _LEADER_WAIT
+        deadline = steady_time() + _LEADER_WAIT
         while not self._engine.has_leader():
-            if boot_time() > deadline:
+            if steady_time() > deadline:
                 return False
             await asyncio.sleep(_POLL_INTERVAL)
         return True

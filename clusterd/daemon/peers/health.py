@@ -11,7 +11,7 @@ from clusterd import __version__
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
-from clusterd.host.clock import boot_time, is_synchronised, wall_time
+from clusterd.host.clock import is_synchronised, steady_time, wall_time
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
 from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
 from clusterd.host.secret_files import missing_secrets
@@ -81,7 +81,7 @@ async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
         _machine_vitals(engine.identity.name, paths),
         certificate_ends_wall=ends.node_wall,
         ca_ends_wall=ends.ca_wall,
-        has_filter=engine.machine.facts(boot_time()).has_filter,
+        has_filter=engine.machine.facts(steady_time()).has_filter,
         links={
             name: _link_error([e for e in links if e.peer == name]) for name in peers
         },

@@ -50,7 +50,7 @@ from clusterd.daemon.peers.dispatch import Handlers
 from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.peers.health import possible_secret_references
 from clusterd.fencing.traits import AgentTraits
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.secret_files import (
     SecretUnavailableError,
     missing_secrets,
@@ -156,7 +156,7 @@ class DaemonBackend:
                 certificates=ends,
                 waiting=None if startup is None else startup.obstacle,
             )
-        facts = engine.machine.facts(boot_time())
+        facts = engine.machine.facts(steady_time())
         view = local_view(facts, engine.state(), engine.machine.settings)
         links = tuple(map(_link, engine.links()))
         if engine.identity.is_remote:

@@ -93,7 +93,7 @@ class LeaseHolder:
     one to the other through a release query to the guard: the guard's own release at
     expiry may have missed a start that was still on its way to the runner.
 
-    `until` is on the boot-time clock, and minus infinity while there is no lease.
+    `until` is on the node's steady clock, and minus infinity while there is no lease.
     """
 
     def __init__(self, node: NodeName, timing: Timing, now: float) -> None:

@@ -13,6 +13,7 @@ from clusterd.agents.invocation import agent_input
 from clusterd.daemon.engine.agent_calls import AgentCalls
 from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
+from clusterd.daemon.engine.lease_relay import LeaseRelay
 from clusterd.daemon.engine.member_addresses import MemberAddresses
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.engine.secret_keeper import SecretKeeper
@@ -24,7 +25,7 @@ from clusterd.daemon.reload.helpers import HelperReloader
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
 from clusterd.executor.inputs import Input as ExecutorInput
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import steady_time
 from clusterd.host.guard_client import GuardClient
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
@@ -103,6 +104,7 @@ class BaseEngine(ABC, Generic[M_co]):
             arguments=guard_arguments(paths, timing),
             logged_watchdog=self._logged_watchdog,
         )
+        self._lease = LeaseRelay(self._send_lease, self.release_exclusive)
         self.helpers = HelperReloader(
             self._guard, self._runner, self._reload_obstacle, log
         )
@@ -155,7 +157,7 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def has_leader(self) -> bool:
         """Return whether this node knows a leader."""
-        return self.machine.facts(boot_time()).leader is not None
+        return self.machine.facts(steady_time()).leader is not None
 
     def addresses(self) -> dict[NodeName, str]:
         """Return `logged_addresses` with this node's overrides."""
@@ -175,6 +177,7 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def _stop_machine(self) -> None:
         self.runtime.stop()
+        self._lease.stop()
         self.helpers.cancel()
         self.files.stop()
         self.secrets.stop()
@@ -230,7 +233,7 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def _reload_obstacle(self) -> str:
         """Return why the helpers cannot be replaced now, or ""."""
-        if not self.machine.facts(boot_time()).lease_valid:
+        if not self.machine.facts(steady_time()).lease_valid:
             return "this node has no valid lease"
         # The runner keeps the result of a pending operation until the log has it.
         for history in self.state().status.histories_on(self.identity.name):
@@ -280,13 +283,14 @@ class BaseEngine(ABC, Generic[M_co]):
         self._runner.perform(KillAgent(run=operation))
 
     def release_exclusive(self) -> None:
-        """Release all exclusive resources before this node leaves."""
+        """End the session and release all exclusive resources."""
         self.runtime.feed(ReleaseRequested())
 
     def stop_helpers(self) -> None:
         """Stop the runner and the guard, when this node's membership ends."""
         self.files.end_membership()
         self._runner.shut_down_runner()
+        self._lease.stop()
         self._guard.shut_down_guard()
 
     def _feed(self, event: Input) -> None:
@@ -299,10 +303,11 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def _perform_local(self, effect: LocalEffect) -> None:
         match effect:
-            case HoldLease(until=until, session=session, exclusive=exclusive):
-                asked, stops = effect.asked, effect.stops
-                self._guard.send_lease(until, session, exclusive, asked, stops)
-            case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
+            case HoldLease():
+                self._lease.hold(effect)
+            case RunAgent():
+                self._runner.perform(self._lease.for_runner(effect))
+            case KillAgent() | CollectedAgent() | Unwatch():
                 self._runner.perform(effect)
             case SetTimeouts(lease=lease):
                 self._guard.stall_timeout = lease
@@ -314,6 +319,11 @@ class BaseEngine(ABC, Generic[M_co]):
                 self._on_stop(effect)
             case _:
                 assert_never(effect)
+
+    def _send_lease(self, lease: HoldLease) -> None:
+        self._guard.send_lease(
+            lease.until, lease.session, lease.exclusive, lease.asked, lease.stops
+        )
 
     def _on_removed(self, reporter: NodeName) -> None:
         if self._removal_reporter is None and not self.is_leaving:

@@ -11,7 +11,7 @@ from typing import TypeAlias, TypeVar
 
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.paths import Paths
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import steady_time
 from clusterd.host.file_store import FileStore
 from clusterd.model.managed_file import ManagedFile, stamps_of
 from clusterd.model.note import Level, Note
@@ -141,7 +141,7 @@ class FileWriter:
         waited = 0.0
         while self._state.index < index and waited < CATCH_UP_TIMEOUT:
             await asyncio.sleep(_POLL_INTERVAL)
-            if self._runtime.machine.facts(boot_time()).leader is not None:
+            if self._runtime.machine.facts(steady_time()).leader is not None:
                 waited += _POLL_INTERVAL
 
     async def _report_while_late(self, access: Awaitable[T]) -> T:

@@ -17,7 +17,7 @@ from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.fence_calls import FenceCalls
 from clusterd.executor.inputs import RunnerAttached
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.process import machine_boot_id
 from clusterd.host.random_source import system_rng
 from clusterd.host.secret_files import SecretUnavailableError, read_secret, write_secret
@@ -80,7 +80,7 @@ class Engine(BaseEngine[NodeMachine]):
         super().__init__(paths, identity, timing, log, stop)
         instance = self._instance
         machine = NodeMachine(
-            self._settings(), WireCodec(), store.restored, system_rng, boot_time()
+            self._settings(), WireCodec(), store.restored, system_rng, steady_time()
         )
         self._guard.arguments = guard_arguments(paths, machine.timing.profile)
         self.initial_links = links

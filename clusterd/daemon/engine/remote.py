@@ -13,7 +13,7 @@ from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.remote_storage import load_view, mirror_secrets, store_view
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.paths import Paths
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.storage_errors import is_disk_full, to_storage_error
 from clusterd.model.managed_file import ManagedFile, digest_of
 from clusterd.model.names import NodeName
@@ -66,7 +66,7 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
         self._has_failed = False
         stored = load_view(paths.view, log)
         self._attach(
-            RemoteMachine(self._settings(), stored, boot_time()),
+            RemoteMachine(self._settings(), stored, steady_time()),
             self._perform,
             self._download,
         )

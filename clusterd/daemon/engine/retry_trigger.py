@@ -12,7 +12,7 @@ from pathlib import Path
 
 from clusterd.daemon.engine.full import Engine
 from clusterd.host.agent_files import find_agent
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import steady_time
 from clusterd.model.agent import AgentName
 from clusterd.model.backoff import MAX_PAUSE, paused_starts
 from clusterd.model.note import Level, Note
@@ -90,7 +90,7 @@ async def trigger_retries(
         paused = tuple(
             e for e in paused_starts(engine.state().status) if e.node == node
         )
-        if paused and (appeared := trigger.take(boot_time())):
+        if paused and (appeared := trigger.take(steady_time())):
             names = ", ".join(each.instance for each in paused)
             text = f"{appeared[-1]} appeared; retrying the failed start of {names} now"
             log(Note(name="retry-trigger", level=Level.INFO, text=text))

@@ -11,7 +11,7 @@ import traceback
 from collections import deque
 from collections.abc import Callable
 
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.note import Level, Note
 from clusterd.node.effects import Effect
 from clusterd.node.inputs import Batch, Input, Tick
@@ -53,7 +53,7 @@ class Runtime:
 
     def start(self) -> None:
         """Start the machine and its timer."""
-        effects = self.machine.start(boot_time(), wall_time())
+        effects = self.machine.start(steady_time(), wall_time())
         self._perform_all(effects)
         self._busy = False
         self.feed(Tick())
@@ -104,7 +104,7 @@ class Runtime:
 
     def _handle(self, event: Input) -> None:
         before = self.machine.state.index
-        self._perform_all(self.machine.handle(event, boot_time(), wall_time()))
+        self._perform_all(self.machine.handle(event, steady_time(), wall_time()))
         if self.machine.state.index != before:
             self._changed.set()
             self._changed = asyncio.Event()
@@ -122,13 +122,13 @@ class Runtime:
                 return
             self._timer.cancel()
         self._due = due
-        now = boot_time()
+        now = steady_time()
         delay = max(0.0, due - now)
         loop = asyncio.get_running_loop()
         self._timer = loop.call_later(delay, self._wake, now + delay)
 
     def _wake(self, expected: float) -> None:
-        late = boot_time() - expected
+        late = steady_time() - expected
         self._timer = None
         if late > min(STALL, self.machine.settings.timing.loss / 2):
             text = f"the event loop was stalled for {late:.1f} s"

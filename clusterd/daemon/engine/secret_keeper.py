@@ -13,7 +13,7 @@ from typing import Protocol
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.peers.dispatch import PeerDispatcher
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.secret_files import SecretUnavailableError
 from clusterd.host.secret_store import SecretStore
 from clusterd.model.membership import MemberState
@@ -87,7 +87,7 @@ class SecretKeeper:
 
     async def wait(self, query: SecretsQuery) -> tuple[str, ...] | Failure:
         """Wait as the query asks; return the secrets that are still not installed."""
-        until = boot_time() + query.seconds
+        until = steady_time() + query.seconds
         while True:
             state = self._engine.state()
             behind = tuple(
@@ -95,9 +95,9 @@ class SecretKeeper:
                 for name, each in self._wanted(state).items()
                 if each.index >= query.index and self.store.installed.get(name) != each
             )
-            if state.index >= query.index and (not behind or boot_time() >= until):
+            if state.index >= query.index and (not behind or steady_time() >= until):
                 return behind
-            if boot_time() >= until:
+            if steady_time() >= until:
                 return Failure("it has not received the change yet")
             await asyncio.sleep(_POLL_INTERVAL)
 
@@ -181,7 +181,7 @@ class SecretKeeper:
 
     def _report(self, state: Replicated, errors: Mapping[str, str]) -> None:
         """Tell the machine the outcomes; a failure counts only once it has lasted."""
-        now, before = boot_time(), self._failing_since
+        now, before = steady_time(), self._failing_since
         if not self._engine.has_leader():  # No member would send a value.
             before = {}
         keys = ((name, state.secrets.get(name)) for name in errors)
@@ -210,7 +210,7 @@ class SecretKeeper:
 
     async def _discard_unused(self, state: Replicated) -> None:
         """Delete the staged values that were replaced, or never committed."""
-        engine, store, now = self._engine, self.store, boot_time()
+        engine, store, now = self._engine, self.store, steady_time()
         unused = await asyncio.to_thread(store.unused_stamps, state.secrets.values())
         self._unused_since = {e: self._unused_since.get(e, now) for e in unused}
         is_current = engine.has_leader() and engine.state().secrets is state.secrets

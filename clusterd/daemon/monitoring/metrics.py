@@ -17,7 +17,7 @@ from prometheus_client.registry import Collector
 from clusterd import __version__
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
-from clusterd.host.clock import boot_time, wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.model.user import User
 from clusterd.state.documents import (
     Health,
@@ -214,7 +214,7 @@ def _resource_metrics(status: StatusDocument, remotes: set[str]) -> Iterable[Met
 
 
 def _node_metrics(engine: AnyEngine) -> Iterable[Metric]:
-    facts, state = engine.machine.facts(boot_time()), engine.state()
+    facts, state = engine.machine.facts(steady_time()), engine.state()
     yield _gauge(
         "coordinator",
         "1 if this node is the coordinator (Raft leader).",

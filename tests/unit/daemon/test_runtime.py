@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import cast
 
 from clusterd.daemon.engine.runtime import Runtime
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import steady_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.node.effects import Effect, LogNote
@@ -28,7 +28,7 @@ class FakeMachine:
     seen: list[Input | str] = field(default_factory=list)
     depth: int = 0
     state: Replicated = field(default_factory=Replicated)
-    due: float = field(default_factory=lambda: boot_time() + 60.0)
+    due: float = field(default_factory=lambda: steady_time() + 60.0)
     settings = NodeSettings(name=NodeName("n1"), raft_id=1, instance="", timing=DEFAULT)
 
     def start(self, now: float, wall: float) -> list[Effect]:
@@ -167,7 +167,7 @@ def test_changed_returns_once_the_index_advances() -> None:
 
 
 def test_machine_gets_a_tick_at_its_deadline() -> None:
-    daemon = Daemon(machine=FakeMachine(due=boot_time()))
+    daemon = Daemon(machine=FakeMachine(due=steady_time()))
 
     async def run() -> None:
         runtime = daemon.runtime()

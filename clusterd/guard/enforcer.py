@@ -116,12 +116,14 @@ class LeaseEnforcer:
         host: Host,
         clock: Callable[[], float],
         watchdog: float = 0.0,
+        clock_lag: Callable[[], float] = float,
     ) -> None:
         self._addresses = addresses
         self._store = store
         self._enforcement = enforcement
         self._host = host
         self._clock = clock
+        self._clock_lag = clock_lag
         self.watchdog = watchdog
         """The watchdog timeout in seconds; 0 if there is no watchdog."""
         self._leased: Mapping[str, str] = {}
@@ -394,7 +396,10 @@ class LeaseEnforcer:
         if self._release is None:
             has_watchdog = bool(self.watchdog)
             self._release = SessionRelease(
-                self._host, left.ended, has_watchdog=has_watchdog
+                self._host,
+                left.ended,
+                has_watchdog=has_watchdog,
+                clock_lag=self._clock_lag,
             )
         self._release.add(left, self._addresses.expected.values(), self._clock())
         self._is_release_reported = False

@@ -19,7 +19,7 @@ from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.server import IDLE_TIMEOUT, Server, listen
 from clusterd.guard.state_file import StateFile
 from clusterd.guard.watchdog import WatchdogFeeder
-from clusterd.host.clock import boot_time
+from clusterd.host.clock import CLOCKS, boot_time
 from clusterd.host.guard_protocol import Enforcement, lock_file
 from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime
@@ -80,6 +80,7 @@ def _build_server(
         enforcement=enforcement,
         host=LocalHost(path, options.cgroup),
         clock=boot_time,
+        clock_lag=CLOCKS.lag,
         watchdog=feeder.timeout,
     )
     enforcer.resume(state)

@@ -6,7 +6,7 @@ killed when its time limit has passed, or at the latest when the teardown has en
 The watchdog is starved while something may be left that should be gone.
 """
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -58,8 +58,16 @@ class SessionRelease:
     With a watchdog, a failed stop of class `stop` keeps it from being done.
     """
 
-    def __init__(self, host: Host, ended: float, *, has_watchdog: bool) -> None:
+    def __init__(
+        self,
+        host: Host,
+        ended: float,
+        *,
+        has_watchdog: bool,
+        clock_lag: Callable[[], float] = float,
+    ) -> None:
         self._host = host
+        self._clock_lag, self._first_lag = clock_lag, clock_lag()
         self._has_watchdog = has_watchdog
         self.unreleased = Unreleased(ended=ended)
         self._rules: dict[str, str] = {}
@@ -148,7 +156,9 @@ class SessionRelease:
         return self.unreleased.stops.get(_resource(name), StopStep())
 
     def _limit(self, name: str) -> float:
-        return self.unreleased.ended + BOUNDS.stop_startup + self._step(name).within
+        """Return when the stop must be over; a slewed clock does not extend that."""
+        start = self.unreleased.ended - max(0.0, self._clock_lag() - self._first_lag)
+        return start + BOUNDS.stop_startup + self._step(name).within
 
     def _kill_soon(self, instances: Collection[str], now: float) -> None:
         for name in instances:

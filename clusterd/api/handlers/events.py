@@ -1,7 +1,7 @@
 """Streaming API methods: send cluster events as they occur, or wait for a state."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Literal, TypeAlias, cast, get_args
 
@@ -14,7 +14,7 @@ from clusterd.api.errors import (
     timed_out,
     usage_error,
 )
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.registry import Emit, MethodGroup, Remote, Web
 from clusterd.api.responses import Reached
 from clusterd.api.status_reader import read_status
@@ -113,6 +113,7 @@ async def wait(
     have no connections. A remote member waits only for its own resources.
     """
     state = context.state()
+    obstacles: list[Fault] = []
     if resource is not None:
         reached = _resource_in_state(context, resource, state_)
     elif node is not None:
@@ -122,7 +123,7 @@ async def wait(
     elif (remote := context.backend.remote_name()) is not None:
         reached = _settled_on(context, remote)
     else:
-        reached = _converged(context)
+        reached = _converged(context, obstacles)
     since = state.index if since_index is None else since_index
     while True:
         state = context.state()
@@ -140,11 +141,21 @@ async def wait(
             }
         if state.remotes:
             await asyncio.sleep(PAUSE_PER_REMOTE * len(state.remotes))
-        await _wait_for_change(context, since)
+        await _wait_for_change(context, since, obstacles)
 
 
-async def _wait_for_change(context: RequestContext, since: int) -> None:
+async def _wait_for_change(
+    context: RequestContext, since: int, obstacles: Sequence[Fault] = ()
+) -> None:
     left = context.deadline - asyncio.get_running_loop().time()
+    if left <= 0 and obstacles:
+        text = (
+            "cannot tell whether the cluster has converged, because this node could"
+            f" not compute a plan within {context.request.timeout:g} s:"
+            f" {obstacles[0].text}"
+        )
+        hint = obstacles[0].hint or "clusterctl status"
+        raise request_error("E-TIMEOUT", text, hint, Exit.TIMEOUT)
     if left <= 0:
         raise timed_out(
             "the cluster did not reach the requested state", context.request.timeout
@@ -182,8 +193,11 @@ def _drained(balancer: str, server: str) -> Condition:
     return reached
 
 
-def _converged(context: RequestContext) -> Condition:
-    """Return the condition that nothing is in progress and nothing is planned."""
+def _converged(context: RequestContext, obstacles: list[Fault]) -> Condition:
+    """Return the condition that nothing is in progress and nothing is planned.
+
+    `obstacles` holds the error of the latest plan, if that failed.
+    """
 
     async def reached(state: Replicated) -> bool:
         live = context.backend.live()
@@ -191,10 +205,17 @@ def _converged(context: RequestContext) -> Condition:
             return False
         if not are_proxies_synced(state):
             return False
+        clock = asyncio.get_running_loop().time
+        began = clock()
         try:
             planned = await context.plan(state)
-        except RequestRefusedError:
+        except RequestRefusedError as error:
+            # The deadline also interrupts a plan that has only just begun.
+            is_slow = clock() - began > context.request.timeout / 2
+            if is_slow or error.fault.code != "E-TIMEOUT":
+                obstacles[:] = [error.fault]
             return False
+        obstacles.clear()
         if any(each.phase is RolloutPhase.WAITING for each in planned.rollouts):
             return False
         # The status and the history must show a halt before the wait ends.

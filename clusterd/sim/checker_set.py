@@ -10,6 +10,7 @@ from clusterd.model.resource import Release
 from clusterd.node.effects import (
     Effect,
     Persist,
+    RequestPlan,
     SendLink,
     SendRaft,
     SendRemote,
@@ -34,6 +35,7 @@ from clusterd.sim.eviction_checker import EvictionChecker
 from clusterd.sim.exemptions import Exemptions
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.instance_checker import InstanceChecker
+from clusterd.sim.plan_checker import PlanChecker
 from clusterd.sim.refusal_checker import RefusalChecker
 from clusterd.sim.view_checker import check_view
 from clusterd.state.command import Command, Evict, Intend, single_commands
@@ -69,6 +71,7 @@ class CheckerSet:
         self.acknowledged = Acknowledged(self.log)
         self.instances = InstanceChecker(truth)
         self._refusals = RefusalChecker()
+        self._plans = PlanChecker()
         self._seen: dict[NodeName, tuple[Machine, int]] = {}
         truth.watch(self._appeared)
 
@@ -89,6 +92,8 @@ class CheckerSet:
                     self._evictions.sent(node.name, to, ack)
                 case SendRemote(to=to, message=View(state=view)):
                     check_view(to, view, machine.state)
+                case RequestPlan():
+                    self._plans.requested(node.name, effect.state)
                 case SendRaft():
                     self._leaders.sent(node.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):

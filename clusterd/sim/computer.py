@@ -176,6 +176,7 @@ class Computer:
         self.runner: Runner | None = None
         self.proxy: Proxy | None = None
         self.planner = Planner()
+        self.extra_plan_time = 0.0
         self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
 
@@ -550,6 +551,7 @@ class Computer:
                 daemon.feed(answer)
 
         planner.requests.append(request.correlation_id)
+        delay += self.extra_plan_time
         self.loop.after(delay, lambda: planner.process.do(respond))
 
     def log(self, text: str) -> None:

@@ -8,6 +8,7 @@ from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_balancer as balancer
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
+from clusterd.sim import mutants_planning as planning
 from clusterd.sim import mutants_raft as raft
 from clusterd.sim import mutants_recovery as recovery
 from clusterd.sim import mutants_remote as remote
@@ -105,6 +106,10 @@ def _in_focus(product: Product, focus: Focus, theme: Theme = Theme.LEASES) -> Pr
 
 def _around_probe(build: NodeFactory, theme: Theme = Theme.LEASES) -> Product:
     return _in_focus(Product(build=build), Focus.CHANGE_AROUND_PROBE, theme)
+
+
+def _in_attribute_stream(build: NodeFactory) -> Product:
+    return Product(build=build, theme=Theme.LEASES, needs_attribute_stream=True)
 
 
 _WAITS_FOR_EVER = Product(detector=recovery.WaitsForEver)
@@ -205,6 +210,8 @@ MUTANTS: Final = {
     "waits-for-hung-planner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_PLANNER),
     "waits-for-hung-runner": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_RUNNER),
     "waits-for-hung-guard": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_GUARD),
+    "discards-outdated-plans": _in_attribute_stream(planning.DiscardsOutdatedPlans),
+    "plans-for-every-attribute": _in_attribute_stream(planning.PlansForEveryAttribute),
     # Load balancers.
     "drains-for-ever": _with_balancer(balancer.DrainsForEver),
     "drains-old-writer": _with_balancer(balancer.DrainsOldWriter),

@@ -15,6 +15,7 @@ from clusterd.node.settings import NodeSettings
 from clusterd.safety.supervision import HangDetector
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.agents import Agents
+from clusterd.sim.attribute_stream import AttributeStream
 from clusterd.sim.balancer_checker import HeldStopChecker, proxy_problems
 from clusterd.sim.bootstrap import (
     initial_member_settings,
@@ -105,6 +106,7 @@ class Product:
     build_remote: type[RemoteMachine] = RemoteMachine
     needs_remotes: bool = False
     needs_balancer: bool = False
+    needs_attribute_stream: bool = False
 
 
 class Run:
@@ -178,7 +180,10 @@ class Run:
             self._computers,
             self._nemesis.calm_since,
         )
-        self._checkers.on_committed = self._status.committed
+        self._stream = AttributeStream(
+            scenario, self._loop, self._workload, self._full_members
+        )
+        self._checkers.on_committed = self._committed
         self._converged_in = 0.0
         self._machines_made = 0
 
@@ -210,6 +215,10 @@ class Run:
             events=self._loop.count,
         )
 
+    def _committed(self, state: Replicated) -> None:
+        self._status.committed(state)
+        self._stream.committed(state)
+
     def _simulate(self) -> None:
         self._log(f"seed {self._scenario.seed}: {_describe(self._scenario)}")
         self._bootstrap()
@@ -224,6 +233,7 @@ class Run:
         self._nemesis.end()
         self._vote_changes.end()
         self._timing_changes.end()
+        self._stream.end()
         self._workload.end()
         self._replacement.rejoin_missing(self._scenario.nodes)
         self._log("all faults healed; waiting for convergence")

@@ -5,8 +5,16 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from clusterd.model.agent import AgentName
+from clusterd.model.cib import Expression
 from clusterd.model.configuration import Configuration, NoQuorumPolicy, Properties
-from clusterd.model.constraint import Colocation, Constraint, Location, Order, OrderKind
+from clusterd.model.constraint import (
+    Colocation,
+    Constraint,
+    Location,
+    Order,
+    OrderKind,
+    RuledLocation,
+)
 from clusterd.model.load_balancer import (
     Algorithm,
     HealthCheck,
@@ -126,6 +134,8 @@ REMOTE_SHARE = 0.2
 """The fraction of seeds with remote members, among those that can have any."""
 BALANCER_SHARE = 0.6
 """The fraction of seeds with a load balancer, among those that can have one."""
+LOAD, LOAD_MAX = "load", 1000
+"""The attribute that a rule reads in seeds with a stream of updates, and its limit."""
 VIP = ResourceName("vip")
 """The address, and the name of the load balancer that defines it in some seeds."""
 HAPROXY = ResourceName("vip-haproxy")
@@ -194,6 +204,7 @@ class Scenario:
     focus: Focus | None = None
     has_combinations: bool = False
     """Some faults stall a log, hang a helper or come with a change (`Nemesis`)."""
+    has_attribute_stream: bool = False
     omitted: Omissions = NO_OMISSIONS
     remotes: tuple[NodeName, ...] = ()
     """The remote members, which are not in `nodes`."""
@@ -402,6 +413,12 @@ def configuration(
         for top in resources
         if top.name != SWITCH and rng.chance(0.6)
     )
+    if scenario.has_attribute_stream:
+        test = Expression(attribute=LOAD, operation="gt", value=str(LOAD_MAX))
+        ban = RuledLocation(
+            name=ConstraintName("overload"), resource=VIP, when=test, score=-INFINITY
+        )
+        constraints.append(ban)
     return Configuration(
         cluster_name="sim",
         properties=Properties(

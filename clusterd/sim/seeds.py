@@ -7,8 +7,12 @@ may replace the real code.
 from dataclasses import replace
 
 from clusterd.sim.mutants import MUTANTS
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.run import Product, RunResult, run_scenario
 from clusterd.sim.scenario import Scenario, draw
+
+STREAM_SHARE = 0.15
+"""The fraction of seeds with a stream of attribute updates."""
 
 
 def run_seed(nodes: int, mutant: str, seed: int) -> RunResult:
@@ -30,9 +34,11 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     scenario = draw(
         seed, product.nodes or nodes, product.theme, has_remotes=has_remotes
     )
+    is_drawn = is_real and SeededRandom(seed, "attribute stream").chance(STREAM_SHARE)
     return replace(
         scenario,
         focus=product.focus,
+        has_attribute_stream=is_drawn or product.needs_attribute_stream,
         has_combinations=scenario.has_combinations and is_real,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
     )

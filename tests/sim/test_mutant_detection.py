@@ -43,6 +43,8 @@ def _first_conviction(name: str) -> RunResult | None:
         ("forgets-restart-in-probe", {"restart-happens"}),
         ("renumbers-in-probe", {"keeps-its-number"}),
         ("plans-beside-failed-stop", {"refusal-ends"}),
+        ("discards-outdated-plans", {"recovery-begins"}),
+        ("plans-for-every-attribute", {"unread-causes-no-plan"}),
         ("drains-for-ever", {"held-stop-ends"}),
         ("drains-old-writer", {"one-writer"}),
         ("syncs-only-the-holder", {"proxies-converge"}),

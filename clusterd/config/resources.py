@@ -20,6 +20,7 @@ from clusterd.config.values import AGENT_PATTERN, duration_text
 from clusterd.config.yaml_tree import Node, SequenceNode
 from clusterd.model.agent import RELOAD, AgentMetadata, AgentName, Standard
 from clusterd.model.configuration import OperationDefaults
+from clusterd.model.fence_checks import ignores_target
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
     Meta,
@@ -122,6 +123,7 @@ def read_primitive(
         unique=_unique(agent_metadata),
         private=agent_metadata.secret_parameters if agent_metadata else (),
         declared_release=agent_metadata.release if agent_metadata else "",
+        ignores_target=agent_metadata is not None and ignores_target(agent_metadata),
     )
 
 

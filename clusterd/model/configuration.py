@@ -192,10 +192,23 @@ class Configuration:
         return self.properties.fencing is not False and any(self.fence_devices())
 
     def fence_devices(self) -> Iterator[Primitive]:
-        """Yield the usable fence devices: those whose target role is not Stopped."""
-        for each in self.devices:
-            if each.meta.target_role is not Role.STOPPED:
-                yield each
+        """Yield the enabled devices whose success proves that a node is fenced."""
+        return iter(self._usable_devices)
+
+    @cached_property
+    def _usable_devices(self) -> tuple[Primitive, ...]:
+        from clusterd.model import fence_checks  # noqa: PLC0415  # It imports this.
+
+        return tuple(
+            each
+            for each in self.enabled_devices()
+            if not fence_checks.is_auxiliary(each)
+            and fence_checks.own_fault(self, each) is None
+        )
+
+    def enabled_devices(self) -> Iterator[Primitive]:
+        """Yield the fence devices whose target role is not Stopped."""
+        return (e for e in self.devices if e.meta.target_role is not Role.STOPPED)
 
     @cached_property
     def devices(self) -> tuple[Primitive, ...]:

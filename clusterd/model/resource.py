@@ -173,6 +173,8 @@ class Primitive:
     `Release`. Empty: it declares none."""
     private: tuple[str, ...] = field(default=(), compare=False)
     """Parameters that the agent's metadata marks as secret (log format 2)."""
+    ignores_target: bool = field(default=False, compare=False)
+    """A fence agent whose metadata has no way to select a target (log format 4)."""
 
     def operation(self, name: str) -> OperationSpec | None:
         """Return the first enabled non-recurring entry called `name`, if any."""

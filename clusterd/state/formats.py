@@ -5,6 +5,7 @@ next format, and keeps its default until an operator finalizes the upgrade.
 """
 
 from dataclasses import replace
+from functools import partial
 
 from clusterd.model.configuration import Configuration, OperationDefaults
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
@@ -59,6 +60,10 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
 
 def readable(configuration: Configuration, number: int) -> Configuration:
     """Return the configuration without the fields added after format `number`."""
+    if number < FORMAT_4 and any(e.ignores_target for e in configuration.devices):
+        reset = partial(replace, ignores_target=False)
+        tops = tuple(map_primitives(each, reset) for each in configuration.resources)
+        configuration = replace(configuration, resources=tops)
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
         configuration = replace(configuration, properties=properties)
@@ -88,7 +93,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:
-    """Return `old` with the format 2 agent metadata and properties of `new`."""
+    """Return `old` with the agent metadata and the format 2 properties of `new`."""
     tops = new.resources
     templates = (e.child for e in tops if isinstance(e, Clone) and e.copies)
     known = {
@@ -99,8 +104,12 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
 
     def upgrade(primitive: Primitive) -> Primitive:
         same = known.get((primitive.name, primitive.agent), primitive)
-        release, private = same.declared_release, same.private
-        return replace(primitive, declared_release=release, private=private)
+        return replace(
+            primitive,
+            declared_release=same.declared_release,
+            private=same.private,
+            ignores_target=same.ignores_target,
+        )
 
     resources = tuple(map_primitives(each, upgrade) for each in old.resources)
     properties = replace(old.properties, failure_retry=new.properties.failure_retry)

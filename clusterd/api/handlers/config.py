@@ -331,6 +331,7 @@ async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
     old = declared_configuration(state)
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
+    new = new and readable(new, state.format)
     if new is None or (new == old and _declarations(new) == _declarations(old)):
         return new is not None
     await context.commit(
@@ -346,9 +347,12 @@ async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
     return True
 
 
-def _declarations(configuration: Configuration) -> list[tuple[str, tuple[str, ...]]]:
+def _declarations(configuration: Configuration) -> list[tuple[object, ...]]:
     """Return the agent metadata that configuration equality ignores."""
-    return [(e.declared_release, e.private) for e in configuration.primitives()]
+    return [
+        (each.declared_release, each.private, each.ignores_target)
+        for each in configuration.primitives()
+    ]
 
 
 def _unchanged(found: ComparisonDocument, state: Replicated) -> ApplyAnswer:
@@ -387,7 +391,9 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     if loaded.configuration and (renames := match_members(loaded.configuration, nodes)):
         loaded = with_member_names(loaded, text, file, renames)
     checked = check_patterns(loaded, text, file, nodes)
-    checked = check_fencing(checked, text, file, backend.fence_traits(), nodes)
+    is_stored = any(each.text == text for each in backend.state().versions)
+    known = checked.configuration if is_stored else backend.state().configuration
+    checked = check_fencing(checked, text, file, backend.fence_traits(), nodes, known)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
     if backend.state().cluster:  # A new cluster begins with the current log format.

@@ -166,7 +166,7 @@ PROPERTY_TABLE = (
         type=PropertyType.DURATION,
         unset="60s",
         minimum=0,
-        description="The timeout for fencing a node.",
+        description="The timeout for switching a node off, per fencing level.",
     ),
     PropertySpec(
         key="watchdog",

@@ -435,7 +435,8 @@ class EndFencing:
     """Record the outcome of a fencing operation.
 
     The fields are as in `model.fencing.Fencing`. `session` is the session that a
-    success ends; None for unfencing.
+    success ends; None for unfencing, and for the `on` after a reboot that has already
+    ended (format 4).
     """
 
     number: int

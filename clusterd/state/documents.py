@@ -48,6 +48,8 @@ ProblemKind = Literal[
     "node-unheard",
     "node-removed",
     "fencing-failed",
+    "power-on-failed",
+    "fence-device-unusable",
     "watchdog-unusable",
     "watchdog-virtual",
     "resource-not-running",

@@ -33,6 +33,7 @@ from clusterd.views.failures import (
     failed_starts,
     restart_loops,
 )
+from clusterd.views.fencing import fencing_problems
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.problem_document import problem
@@ -99,6 +100,7 @@ def problems(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
     found += watchdog_problems(state, protection)
+    found += fencing_problems(state)
     found += [*balancer_problems(state), *disk_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.
         found = [

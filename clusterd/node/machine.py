@@ -441,7 +441,8 @@ class NodeMachine:
                 return self._on_plan_failed(event)
             case FenceAgentAnswered(run=run, answer=answer):
                 context = self._context()
-                caller = self._takeover if self._takeover.is_active else self._fencing
+                is_racing = self._takeover.is_active and not self._driver.leader
+                caller = self._takeover if is_racing else self._fencing
                 outputs = caller.on_agent_result(run, answer, context)
                 effects = self._route_fencing_effects(outputs)
                 return [*effects, *self._run_two_node_takeover()]

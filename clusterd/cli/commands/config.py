@@ -243,7 +243,7 @@ def import_(
     Works without a daemon and does not change the cluster. CIB elements that were
     altered or not imported are reported with their line in the CIB. The file may be
     compressed with bzip2, and may hold only the configuration section. Exits with 64
-    if it is not a valid CIB.
+    if it is not a valid CIB, or if it has a fence device that must be replaced.
 
     Examples:
       clusterctl config import cib.xml > site.yaml
@@ -284,7 +284,8 @@ def import_(
     session.inform(f"{name}: imported; {_import_totals(notes)}")
     if imported.errors:  # The YAML needs manual correction.
         session.inform(render_all(imported.errors))
-    return Exit.USAGE if imported.errors else Exit.DONE
+    is_refused = any(each.disposition is Disposition.REFUSED for each in notes)
+    return Exit.USAGE if imported.errors or is_refused else Exit.DONE
 
 
 def _import_totals(notes: Iterable[ImportNote]) -> str:
@@ -292,4 +293,6 @@ def _import_totals(notes: Iterable[ImportNote]) -> str:
     changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
     review = counts[Disposition.REVIEW]
     more = f", {review} to review" if review else ""
+    if refused := counts[Disposition.REFUSED]:
+        more += f", {refused} refused; correct the result before you apply it"
     return f"{changed} item(s) changed, {left} not imported{more}"

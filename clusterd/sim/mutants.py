@@ -6,6 +6,7 @@ from typing import Final
 from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_balancer as balancer
+from clusterd.sim import mutants_fencing as fencing
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_planning as planning
@@ -234,6 +235,11 @@ MUTANTS: Final = {
     "evicts-too-early": Product(build=node.EvictsTooEarly),
     "fences-the-wrong-node": Product(
         build=node.FencesTheWrongNode, theme=Theme.LEASES, nodes=5
+    ),
+    "skips-power-status": Product(
+        build=fencing.SkipsPowerStatus,
+        theme=Theme.LEASES,
+        needs=lambda scenario: scenario.has_switch,
     ),
     "gives-up-at-its-start": Product(build=node.GivesUpAtItsStart),
 }

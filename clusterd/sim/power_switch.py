@@ -1,4 +1,4 @@
-"""A simulated fence device, which may fail, hang or falsely report success."""
+"""A simulated fence device, which may fail, hang, lie or report success early."""
 
 from collections.abc import Callable, Mapping
 from enum import Enum
@@ -22,6 +22,8 @@ from clusterd.sim.trace import Trace
 SWITCH = ResourceName("power")
 REBOOT_MIN, REBOOT_MAX = 0.5, 8.0
 """Seconds until a machine is up again."""
+LATE_MIN, LATE_MAX = 0.5, 4.0
+"""Seconds between an early success and the loss of power."""
 
 
 class SwitchBehavior(Enum):
@@ -33,6 +35,8 @@ class SwitchBehavior(Enum):
     """It switches but never responds."""
     LYING = "lying"
     """It reports success without switching; its status is still correct."""
+    EARLY = "early"
+    """It reports success some seconds before it switches; its status is correct."""
 
 
 class Machine(Protocol):
@@ -104,16 +108,18 @@ class PowerSwitch:
         self._loop.after(self._rng.between(0.01, 1.0), act)
 
     def _draw_behavior(self, action: FenceAction) -> SwitchBehavior:
-        if not self._is_unreliable:
+        # The cluster only reports a failed `on`, and no operator would follow it up.
+        if not self._is_unreliable or action is FenceAction.ON:
             return SwitchBehavior.WORKING
-        # A false success of `reboot` would be undetectable.
-        lies = 1 if action is FenceAction.OFF else 0
+        lies = 1 if action in (FenceAction.OFF, FenceAction.REBOOT) else 0
         behaviors = (
             (6, SwitchBehavior.WORKING),
             (2, SwitchBehavior.FAILING),
             (1, SwitchBehavior.HANGING),
+            (lies, SwitchBehavior.LYING),
+            (2 * lies, SwitchBehavior.EARLY),
         )
-        return self._rng.weighted((*behaviors, (lies, SwitchBehavior.LYING)))
+        return self._rng.weighted(behaviors)
 
     def _switch(self, call: CallFenceAgent, behavior: SwitchBehavior) -> Answer:
         action = call.instruction.action
@@ -124,6 +130,10 @@ class PowerSwitch:
             return Answer(status=0 if machine.is_on else 2)
         if behavior is SwitchBehavior.LYING:
             return Answer(status=0)
+        if behavior is SwitchBehavior.EARLY:
+            delay = self._rng.between(LATE_MIN, LATE_MAX)
+            self._loop.after(delay, lambda: self._switch_late(call, machine))
+            return Answer(status=0)
         text = f"{call.node} switches {call.target}: {action.value}"
         self._trace.add(self._loop.now, "power", text)
         if action in (FenceAction.OFF, FenceAction.REBOOT):
@@ -132,6 +142,12 @@ class PowerSwitch:
             delay = self._rng.between(REBOOT_MIN, REBOOT_MAX)
             self._loop.after(delay, machine.boot)
         return Answer(status=0)
+
+    def _switch_late(self, call: CallFenceAgent, machine: Machine) -> None:
+        """Cut the power and restore it, because the cluster's `on` may be past."""
+        self._trace.add(self._loop.now, "power", f"{call.target} loses power late")
+        machine.power_off()
+        self._loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), machine.boot)
 
 
 def switch() -> Primitive:

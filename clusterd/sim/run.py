@@ -35,6 +35,7 @@ from clusterd.sim.disk import DiskBehavior
 from clusterd.sim.environment import Environment, NodeFactory
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.eviction_checker import EvictionChecker
+from clusterd.sim.fencing_checker import FencedIsOff
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.guard import REAL_GUARD, GuardBuild
 from clusterd.sim.nemesis import Nemesis, Targets
@@ -183,6 +184,7 @@ class Run:
         self._stream = AttributeStream(
             scenario, self._loop, self._workload, self._full_members
         )
+        self._fenced = FencedIsOff(self._computers)
         self._checkers.on_committed = self._committed
         self._converged_in = 0.0
         self._machines_made = 0
@@ -218,6 +220,7 @@ class Run:
     def _committed(self, state: Replicated) -> None:
         self._status.committed(state)
         self._stream.committed(state)
+        self._fenced.committed(state)
 
     def _simulate(self) -> None:
         self._log(f"seed {self._scenario.seed}: {_describe(self._scenario)}")

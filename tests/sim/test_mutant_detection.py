@@ -45,6 +45,7 @@ def _first_conviction(name: str) -> RunResult | None:
         ("plans-beside-failed-stop", {"refusal-ends"}),
         ("discards-outdated-plans", {"recovery-begins"}),
         ("plans-for-every-attribute", {"unread-causes-no-plan"}),
+        ("skips-power-status", {"fenced-is-off"}),
         ("drains-for-ever", {"held-stop-ends"}),
         ("drains-old-writer", {"one-writer"}),
         ("syncs-only-the-holder", {"proxies-converge"}),

@@ -77,7 +77,7 @@ load-balancers:
 """
 FENCED_TEXT = TEXT.replace(
     "resources:\n",
-    "resources:\n  power: {agent: 'fence:fence_dummy', params: {pcmk_host_list: n2}}\n",
+    "resources:\n  power: {agent: 'fence:fence_apc', params: {pcmk_host_list: n2}}\n",
     1,
 )
 REMOTE_TEXT = """\

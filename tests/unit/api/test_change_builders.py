@@ -251,7 +251,7 @@ def test_leave_requires_quorum_among_the_remaining_voters(
 
 FENCED = """
 resources:
-  power: {agent: "fence:fence_ipmilan", params: {ip: 192.0.2.9}}
+  power: {agent: "fence:fence_apc", params: {ip: 192.0.2.9}}
 """
 
 

@@ -351,7 +351,7 @@ def test_fencing_levels_are_numbered_in_order(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
     for name in ("ipmi", "pdu-a", "pdu-b"):
-        (made,) = console(server.path, tmp_path, f"resource create {name} fence:dummy")
+        (made,) = console(server.path, tmp_path, f"resource create {name} fence:apc")
         assert made.code == 0, made.stderr
 
     *added, again, listed, gone, rest = console(

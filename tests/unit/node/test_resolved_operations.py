@@ -202,7 +202,7 @@ def test_address_of_a_group_counts_as_given_and_may_not_be_a_members(setting):
 
 def test_fence_device_inherits_the_parameters_of_its_group():
     text = """
-    resources: {pdu: {agent: "fence:fence_dummy"}}
+    resources: {pdu: {agent: "fence:fence_apc"}}
     groups: {power: {members: [pdu], params: {ip: 192.0.2.9}}}
     """
     configuration = load(text, file="f", metadata=None).configuration

@@ -50,8 +50,8 @@ def _other(name: NodeName) -> NodeName:
 
 
 def _shots(world: World) -> list[NodeName | None]:
-    harmless = (FenceAction.STATUS, FenceAction.MONITOR, FenceAction.LIST)
-    return [e.target for e in world.fenced if e.instruction.action not in harmless]
+    cutting = (FenceAction.OFF, FenceAction.REBOOT)
+    return [e.target for e in world.fenced if e.instruction.action in cutting]
 
 
 def _lose(world: World, name: NodeName) -> None:

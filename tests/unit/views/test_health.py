@@ -132,7 +132,7 @@ def test_two_nodes_need_a_usable_fence_device(
     meta: str, properties: str, verdict: str
 ) -> None:
     text = f"cluster: {{properties: {properties}}}\n"
-    text += f"resources: {{pdu: {{agent: 'fence:fence_dummy', meta: {meta}}}}}\n"
+    text += f"resources: {{pdu: {{agent: 'fence:fence_apc', meta: {meta}}}}}\n"
     state = FakeBackend.with_nodes("n1", "n2", text=text).state()
 
     checks = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])["checks"]

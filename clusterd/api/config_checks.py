@@ -71,29 +71,40 @@ def check_fencing(
     file: str,
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
+    stored: Configuration | None = None,
 ) -> Loaded:
     """Reject a configuration with an invalid fence device or fencing timeouts.
 
-    `nodes` are the current members, which the configuration need not list.
+    `nodes` are the current members, which the configuration need not list. An error
+    that the `stored` configuration has too is a warning, so that it blocks no other
+    change.
     """
-    configuration = loaded.configuration
-    if configuration is None:
+    if loaded.configuration is None:
         return loaded
-    errors = _fencing_errors(configuration, traits, nodes)
-    return add_diagnostics(loaded, text, file, Code.FENCING, errors)
+    errors = list(_fencing_errors(loaded.configuration, traits, nodes))
+    known = set(_fencing_errors(stored, traits, nodes)) if errors and stored else set()
+    for message, hint in errors:
+        severity = Severity.WARNING if (message, hint) in known else Severity.ERROR
+        loaded = add_diagnostics(
+            loaded, text, file, Code.FENCING, [message], hint, severity
+        )
+    return loaded
 
 
 def _fencing_errors(
     configuration: Configuration,
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
-) -> Iterator[str]:
-    if not any(each.agent.is_fence for each in configuration.primitives()):
+) -> Iterator[tuple[str, str | None]]:
+    """Yield the message and the hint of each error."""
+    if not configuration.devices:
         return
     setup = read_fencing_config(configuration, traits, nodes=nodes)
-    yield from setup.errors
+    yield from ((each.text, each.hint) for each in setup.faults)
     action = configuration.properties.default_fence_action
-    yield from configuration_errors(setup.configure, action)
+    unusable = {each.device for each in setup.faults}
+    errors = (*setup.errors, *configuration_errors(setup.configure, action, unusable))
+    yield from ((each, None) for each in errors)
 
 
 def check_addresses(

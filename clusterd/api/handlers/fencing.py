@@ -73,7 +73,7 @@ async def get_fencing_status(context: RequestContext) -> FencingDocument:
             )
             for each in state.fencings
         ],
-        "faults": list(setup.errors),
+        "faults": list(setup.messages),
         "advice": list(configuration_warnings(registry)),
         "now_wall": now,
     }

@@ -21,6 +21,8 @@ from clusterd.model.configuration import (
     NoQuorumPolicy,
 )
 from clusterd.model.constraint import Constraint, RuledLocation
+from clusterd.model.fence_checks import device_faults
+from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT
 from clusterd.model.resource import (
     Bundle,
@@ -39,7 +41,6 @@ _SECRETS = "/var/lib/pacemaker/lrm/secrets"
 _NATIVE_AGENTS = {
     "external/ipmi": "fence_ipmilan",
     "ipmilan": "fence_ipmilan",
-    "external/sbd": "fence_sbd",
     "external/libvirt": "fence_virsh",
     "external/vcenter": "fence_vmware_rest",
     "external/riloe": "fence_ilo",
@@ -48,6 +49,22 @@ _NATIVE_AGENTS = {
     "external/rackpdu": "fence_apc_snmp",
 }
 """The fence agent for the same hardware as a Linux-HA plugin."""
+
+_COROSYNC_AGENTS = {
+    "controld": "runs the lock manager DLM",
+    "o2cb": "connects OCFS2 to the lock manager DLM",
+    "clvm": "runs clvmd, which uses the lock manager DLM",
+    "clvmd": "runs clvmd, which uses the lock manager DLM",
+    "cmirrord": "runs the log daemon of clustered LVM mirrors",
+    "lvmlockd": "runs lvmlockd, normally with the lock manager DLM",
+}
+_COROSYNC_PARAMETERS = {
+    ("fstype", "gfs2"): "mounts GFS2, which uses the lock manager DLM",
+    ("fstype", "ocfs2"): "mounts OCFS2, normally with the lock manager DLM",
+    ("vg_access_mode", "lvmlockd"): "uses lvmlockd, normally with the lock manager DLM",
+    ("vg_access_mode", "clvmd"): "uses clvmd and the lock manager DLM",
+}
+"""Agent types and parameter values that depend on Corosync's membership."""
 
 _WITHOUT_QUORUM = {
     NoQuorumPolicy.IGNORE: "resources keep running, but none is started or recovered",
@@ -89,12 +106,15 @@ def adapt(
     configuration = _without_lifted_fences(configuration, lines, report)
     adapter = _Adapter(lines, report)
     adapter.report_properties(configuration)
-    adapter.report_nodes(configuration)
     adapter.report_resources(configuration)
     resources = tuple(adapter.resource(each) for each in configuration.resources)
     scores = _promotion_scores(configuration)
     nodes = tuple(adapter.node(each, scores) for each in configuration.nodes)
-    return replace(configuration, resources=resources, nodes=nodes)
+    adapted = replace(configuration, resources=resources, nodes=nodes)
+    adapter.report_nodes(replace(adapted, nodes=configuration.nodes))
+    for each in device_faults(adapted):
+        report.refused(lines.get(each.device, 0), f"{each.text}; {each.hint}")
+    return adapted
 
 
 def _without_lifted_fences(
@@ -234,6 +254,10 @@ class _Adapter:
         plugin = device.agent.type
         if plugin.startswith("fence_"):
             return device
+        params = {**device.params, "plugin": plugin}
+        bridged = replace(device, agent=LINUX_HA_BRIDGE, params=params)
+        if any(device_faults(Configuration(resources=(bridged,)))):
+            return bridged  # It is refused, so there is nothing to keep installed.
         native = _NATIVE_AGENTS.get(plugin)
         text = (
             f"`{device.name}` uses the Linux-HA plugin `{plugin}` through"
@@ -242,8 +266,7 @@ class _Adapter:
             f" {f'`fence:{native}`' if native else 'an agent from fence-agents'}"
         )
         self.report.review(self._line(device.name), text)
-        params = {**device.params, "plugin": plugin}
-        return replace(device, agent=LINUX_HA_BRIDGE, params=params)
+        return bridged
 
     def report_properties(self, configuration: Configuration) -> None:
         properties = configuration.properties
@@ -294,6 +317,25 @@ class _Adapter:
             self.report.left_behind(self._line(name), f"`{name}` {text}")
         for name, text in _drbd_notes(configuration):
             self.report.review(self._line(name), f"`{name}`: {text}")
+        for name, what in _corosync_users(configuration):
+            text = (
+                f"`{name}` {what}; that needs Corosync, which clusterd does not"
+                " provide: keep it under Pacemaker, or use the storage on one node at a"
+                " time"
+            )
+            self.report.review(self._line(name), text)
+
+
+def _corosync_users(configuration: Configuration) -> Iterator[tuple[str, str]]:
+    for each in configuration.primitives():
+        if each.agent.standard == "ocf" and each.agent.type in _COROSYNC_AGENTS:
+            yield each.name, _COROSYNC_AGENTS[each.agent.type]
+        elif each.agent.type.removesuffix(".service") in ("dlm", "dlm_controld"):
+            yield each.name, _COROSYNC_AGENTS["controld"]
+        for params in possible_params(configuration, each):
+            for (name, value), what in _COROSYNC_PARAMETERS.items():
+                if params.get(name, "").lower() == value:
+                    yield each.name, what
 
 
 def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:

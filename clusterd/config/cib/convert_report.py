@@ -12,6 +12,8 @@ class Disposition(Enum):
     LEFT = "left behind"
     REVIEW = "review"
     """Imported, but the operator must act or expect different behaviour."""
+    REFUSED = "refused"
+    """Written to the result, which `config apply` refuses until it is replaced."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -53,6 +55,10 @@ class ImportReport:
     def review(self, line: int, text: str) -> None:
         """Note that something was imported but needs the operator's attention."""
         self._add(Disposition.REVIEW, line, text)
+
+    def refused(self, line: int, text: str) -> None:
+        """Note that something cannot be used safely, and must be replaced."""
+        self._add(Disposition.REFUSED, line, text)
 
     def left_behind(self, line: int, text: str) -> None:
         """Note that something was not imported, or has no effect in clusterd."""

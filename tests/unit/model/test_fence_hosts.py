@@ -20,6 +20,12 @@ def test_host_list_splits_on_commas_semicolons_and_blanks() -> None:
     }
 
 
+def test_host_map_allows_escaped_spaces() -> None:
+    found = parse_host_map(r"n1:Web\ 1;n2:Web\ 2 n3:a\b")
+
+    assert found == {"n1": "Web 1", "n2": "Web 2", "n3": r"a\b"}
+
+
 def test_host_map_allows_several_ports() -> None:
     assert parse_host_map("Node1:1;node2=2,3  node3:outlet:7") == {
         "node1": "1",

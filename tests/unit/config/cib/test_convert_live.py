@@ -85,6 +85,42 @@ def test_linux_ha_plugin_runs_through_fence_legacy() -> None:
     assert "`fence:fence_ipmilan`" in review(resources=resources)
 
 
+@pytest.mark.parametrize(
+    ("agent", "alternative"),
+    [
+        ("fence_sbd", "--watchdog"),
+        ("external/sbd", "--watchdog"),
+        ("fence_scsi", "pcmk_host_map"),
+        ("fence_ipmilan", "pcmk_host_list"),
+    ],
+)
+def test_unsafe_device_is_refused_with_the_alternative(agent, alternative) -> None:
+    report = import_cib(text_of(resources=device(agent))).report
+
+    (note,) = [each for each in report if each.disposition is Disposition.REFUSED]
+    assert "keep cluster-glue" not in review(resources=device(agent))
+    assert alternative in note.text
+
+
+@pytest.mark.parametrize(
+    ("agent", "params", "is_named"),
+    [
+        ("controld", {}, True),
+        ("lvmlockd", {}, True),
+        ("Filesystem", {"fstype": "gfs2"}, True),
+        ("Filesystem", {"fstype": "ocfs2"}, True),
+        ("LVM-activate", {"vg_access_mode": "lvmlockd"}, True),
+        ("LVM-activate", {"vg_access_mode": "system_id"}, False),
+        ("Filesystem", {"fstype": "xfs"}, False),
+    ],
+)
+def test_resource_that_needs_corosync_is_named(agent, params, is_named) -> None:
+    head = f'<primitive id="a" class="ocf" provider="heartbeat" type="{agent}">'
+    resources = f'<clone id="c">{head}{block(**params)}</primitive></clone>'
+
+    assert ("needs Corosync" in review(resources=resources)) is is_named
+
+
 def test_fence_legacy_is_not_asked_for_the_power_status() -> None:
     """Its `status` succeeds whenever the device responds, which reads as "on"."""
     assert "status" not in traits_of(BRIDGE).actions

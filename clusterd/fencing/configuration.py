@@ -11,6 +11,12 @@ from clusterd.fencing.topology import Level, Topology
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration, FencingLevel
+from clusterd.model.fence_checks import (
+    DeviceFault,
+    device_faults,
+    is_auxiliary,
+    own_fault,
+)
 from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Primitive
@@ -20,10 +26,17 @@ _NO_AGENT = AgentTraits()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingConfig:
-    """The usable fencing configuration, and errors for the parts left out."""
+    """The usable fencing configuration, and why parts of it were left out."""
 
     configure: Configure
     errors: tuple[str, ...] = ()
+    """Invalid parameters and levels."""
+    faults: tuple[DeviceFault, ...] = ()
+
+    @property
+    def messages(self) -> tuple[str, ...]:
+        """The errors and faults, with their hints."""
+        return (*self.errors, *(f"{e.text} ({e.hint})" for e in self.faults))
 
 
 def read_fencing_config(
@@ -32,15 +45,18 @@ def read_fencing_config(
     *,
     nodes: frozenset[NodeName],
 ) -> FencingConfig:
-    """Read devices, levels and settings. Disabled devices are left out."""
+    """Read devices, levels and settings. Disabled and unusable devices are left out."""
     devices: list[Device] = []
     errors: list[str] = []
-    for primitive in configuration.fence_devices():
+    for primitive in configuration.enabled_devices():
         try:
             params = plain_params(configuration, primitive)
-            devices.append(_device(replace(primitive, params=params), traits))
+            device = _device(replace(primitive, params=params), traits)
         except DeviceParameterError as error:
             errors.append(str(error))
+            continue
+        if own_fault(configuration, primitive) is None:
+            devices.append(replace(device, is_auxiliary=is_auxiliary(primitive)))
     levels: list[Level] = []
     for each in configuration.fencing_levels:
         try:
@@ -61,7 +77,8 @@ def read_fencing_config(
         settings=settings,
         nodes=nodes,
     )
-    return FencingConfig(configure=configure, errors=tuple(errors))
+    faults = tuple(device_faults(configuration))
+    return FencingConfig(configure=configure, errors=tuple(errors), faults=faults)
 
 
 def _device(primitive: Primitive, traits: Mapping[AgentName, AgentTraits]) -> Device:

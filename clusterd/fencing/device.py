@@ -70,29 +70,58 @@ class Device:
     """`on` has to be called on the target itself."""
     verify: bool = True
     """After `off`, require that `status` reports the target as off."""
+    is_auxiliary: bool = False
+    """It does not isolate the target, so a level needs another device beside it."""
 
     def supports(self, action: FenceAction) -> bool:
         """Return whether the agent supports the action or its override."""
         return self.action_overrides.get(action, action.value) in self.actions
 
+    @property
+    def can_verify(self) -> bool:
+        """Whether `status` can confirm that the target is off."""
+        return self.verify and self.supports(FenceAction.STATUS)
+
     def effective_action(self, action: FenceAction) -> FenceAction:
-        """Return the action really performed; `off` replaces an unsupported reboot."""
+        """Return the action that fences the target for a request of `action`.
+
+        A reboot begins with `off`, which can be verified. The agent's own `reboot` is
+        left for devices that cannot do that, and for explicit overrides.
+        """
         if action is not FenceAction.REBOOT:
             return action
-        if self.action_overrides.get(action) == "off" or not self.supports(action):
+        wanted = self.action_overrides.get(action, "reboot")
+        if wanted == "off" or not self.supports(action):
             return FenceAction.OFF
-        return action
+        is_split = (
+            wanted == "reboot"
+            and self.supports(FenceAction.OFF)
+            and self.action_overrides.get(FenceAction.OFF) != "reboot"
+            and self.can_verify
+        )
+        return FenceAction.OFF if is_split else action
+
+    @property
+    def powers_on(self) -> bool:
+        """Whether a reboot ends with `on`, if it began with `off`.
+
+        An agent without `reboot` may be a fabric agent, whose `on` would give a
+        running node its access back.
+        """
+        return (
+            not (self.unfences or self.on_target)
+            and self.supports(FenceAction.ON)
+            and self.supports(FenceAction.REBOOT)
+            and self.action_overrides.get(FenceAction.REBOOT) != "off"
+        )
 
     def tries_of(self, action: FenceAction) -> int:
         """Return how often an action may be called for one request."""
         return max(1, self.tries.get(action, 2))
 
     def timeout_of(self, action: FenceAction) -> float | None:
-        """Return the configured timeout; an unsupported reboot uses that of `off`."""
-        found = self.timeouts.get(action)
-        if found is None and action is FenceAction.REBOOT and not self.supports(action):
-            return self.timeouts.get(FenceAction.OFF)
-        return found
+        """Return the configured timeout of an action, or None."""
+        return self.timeouts.get(action)
 
     def alias(self, target: NodeName) -> str:
         """Return the device's name for the target: its port, plug or node name."""

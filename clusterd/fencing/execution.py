@@ -4,7 +4,7 @@ The logic is a generator that yields its next action (a wait or a call) and is s
 outcome. It has no clock; each reply carries the time.
 """
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Collection, Generator
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -18,9 +18,9 @@ from clusterd.fencing.agent_result import (
 from clusterd.fencing.delays import delay_of
 from clusterd.fencing.device import Device
 from clusterd.fencing.settings import Settings
-from clusterd.fencing.timeouts import Chain, StepTimeouts, TierChain
-from clusterd.model.fencing import FenceAction
-from clusterd.model.names import NodeName
+from clusterd.fencing.timeouts import Chain, Step, StepTimeouts, TierChain
+from clusterd.model.fencing import FenceAction, delegate_of
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.random_source import RandomSource
 
 RETRY_SHARE = 0.3
@@ -44,14 +44,7 @@ class Call:
     attempt: int
 
 
-@dataclass(frozen=True, slots=True)
-class Fenced:
-    """The target is fenced; any remaining steps only power it on again."""
-
-    delegate: str
-
-
-Action: TypeAlias = Wait | Call | Fenced
+Action: TypeAlias = Wait | Call
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +67,7 @@ Steps: TypeAlias = Generator[Action, Reply, str]
 
 
 class Execution:
-    """Runs a timeout chain. `power_on_errors` are failures after the fencing."""
+    """Runs a timeout chain: `steps` to fence, or `power_on` to end a reboot."""
 
     def __init__(
         self,
@@ -90,8 +83,12 @@ class Execution:
         self._rng = rng
         self._delay = delay
         self._now = now
-        self._delegates: list[str] = []
-        self.power_on_errors: list[str] = []
+        self._delegates: list[tuple[NodeName, ResourceName]] = []
+
+    @property
+    def delegate(self) -> str:
+        """The nodes and devices that succeeded in the current level."""
+        return delegate_of(self._delegates)
 
     def steps(self) -> Steps:
         """Try the levels in order until all devices of one have succeeded."""
@@ -100,11 +97,21 @@ class Execution:
             self._delegates = []
             error = yield from self._run_level(tier, 0.0 if position else self._delay)
             if not error:
-                yield from self._request(Fenced(", ".join(self._delegates)))
-                yield from self._power_on(tier)
                 return ""
             where = f"level {tier.tier.index}: " if tier.tier.index else ""
             errors.append(where + error)
+        return "; ".join(errors)
+
+    def power_on(self, fenced_by: Collection[ResourceName]) -> Steps:
+        """Switch on each device that the reboot may have switched off.
+
+        Only the devices that fenced the node decide the result, if they are known.
+        """
+        errors: list[str] = []
+        for limits in self._chain.power_on_steps(fenced_by):
+            error = yield from self._switch(limits)
+            if error and (not fenced_by or limits.step.device.name in fenced_by):
+                errors.append(error)
         return "; ".join(errors)
 
     def _run_level(self, tier: TierChain, delay: float) -> Steps:
@@ -122,13 +129,18 @@ class Execution:
         delay = extra + delay_of(device, action, self._chain.target, self._rng)
         if delay > 0:
             yield from self._request(Wait(self._now + delay))
-        error = yield from self._try(device, action, limits.timeout, _succeeded(action))
+        error = yield from self._switch(limits)
         if error or not limits.step.verify:
             return error
         return (yield from self._verify(device, limits.status))
 
+    def _switch(self, limits: StepTimeouts) -> Steps:
+        step = limits.step
+        return self._try(step, limits.timeout, _succeeded(step.action))
+
     def _verify(self, device: Device, timeout: float) -> Steps:
-        error = yield from self._try(device, FenceAction.STATUS, timeout, _reports_off)
+        status = Step(device=device, action=FenceAction.STATUS)
+        error = yield from self._try(status, timeout, _reports_off)
         if error:
             return (
                 "the fence agent reported success for `off`, but `status` did not"
@@ -137,42 +149,28 @@ class Execution:
         return ""
 
     def _try(
-        self,
-        device: Device,
-        action: FenceAction,
-        timeout: float,
-        accepts: Callable[[Answer], bool],
+        self, step: Step, timeout: float, accepts: Callable[[Answer], bool]
     ) -> Steps:
         """Call the agent until `accepts` is satisfied; all tries share one timeout."""
+        device, action = step.device, step.action
         error = ""
         left = timeout
-        for attempt in range(device.tries_of(action)):
+        for attempt in range(step.tries):
             call = Call(device=device, action=action, timeout=left, attempt=attempt)
             reply = yield from self._request(call)
             if reply.answer is None:
                 return error or f"{device.name}: {reply.why}"
             if accepts(reply.answer):
-                if action is not FenceAction.STATUS:
-                    self._delegates.append(f"{reply.node} with {device.name}")
+                if action is not FenceAction.STATUS and reply.node is not None:
+                    self._delegates.append((reply.node, device.name))
                 return ""
             error = _describe_error(device, action, reply)
             left -= reply.now - reply.began + self._settings.pause
             if reply.answer.timed_out or left < RETRY_SHARE * timeout:
                 return error
-            if attempt + 1 < device.tries_of(action):
+            if attempt + 1 < step.tries:
                 yield from self._request(Wait(self._now + self._settings.pause))
         return error
-
-    def _power_on(self, tier: TierChain) -> Generator[Action, Reply, None]:
-        for limits in tier.limits:
-            if limits.step.is_required:
-                continue
-            device, action = limits.step.device, limits.step.action
-            error = yield from self._try(
-                device, action, limits.timeout, _succeeded(action)
-            )
-            if error:
-                self.power_on_errors.append(error)
 
     def _request(self, action: Action) -> Generator[Action, Reply, Reply]:
         reply = yield action

@@ -13,7 +13,7 @@ from clusterd.fencing.agent_result import Answer, has_succeeded
 from clusterd.fencing.backoff import Backoff
 from clusterd.fencing.call_queue import CallQueues, Job, RunningCall, choose_caller
 from clusterd.fencing.effects import Effect, Finished, KillAgent, LogNote
-from clusterd.fencing.execution import Call, Execution, Fenced, Reply, Wait
+from clusterd.fencing.execution import Call, Execution, Reply, Wait
 from clusterd.fencing.inputs import (
     Adopt,
     AgentFinished,
@@ -128,16 +128,13 @@ class Fencer:
 
     def _withdraw(self, target: NodeName, why: str, now: float) -> None:
         for operation in self._queues.of(target):
-            if operation.calls == 0 and not operation.is_urgent:
+            is_power_on = operation.request.fenced_by is not None
+            if operation.calls == 0 and not operation.is_urgent and not is_power_on:
                 operation.detail = why
                 self._finish(operation, FencingState.WITHDRAWN, "", now)
 
     def _confirm(self, target: NodeName, by: str, now: float) -> None:
-        waiting = [
-            each
-            for each in self._queues.of(target)
-            if each.action is not FenceAction.ON and each.phase is not Phase.POWERING_ON
-        ]
+        waiting = [e for e in self._queues.of(target) if e.action is not FenceAction.ON]
         if not waiting:
             waiting = [self._new(confirmation(target, by), now)]
         for operation in waiting:
@@ -253,7 +250,11 @@ class Fencer:
             now=now,
         )
         operation.phase = Phase.EXECUTING
-        operation.execution, operation.steps = execution, execution.steps()
+        operation.execution = execution
+        if request.fenced_by is None:
+            operation.steps = execution.steps()
+        else:
+            operation.steps = execution.power_on(request.fenced_by)
         self._advance(operation, None, now)
 
     def _advance(self, operation: Operation, reply: Reply | None, now: float) -> None:
@@ -274,22 +275,16 @@ class Fencer:
                 self._calls.add_call(
                     requested, operation.number, operation.target, now + timeout
                 )
-            case Fenced(delegate=delegate):
-                operation.phase = Phase.POWERING_ON
-                self._report(operation, FencingState.SUCCEEDED, delegate, now)
-                self._advance(operation, Reply(now=now), now)
             case _:
                 assert_never(requested)
 
     def _end_execution(self, operation: Operation, error: str, now: float) -> None:
-        if operation.phase is not Phase.POWERING_ON:
-            self._fail(operation, error, now)
-            return
         assert operation.execution is not None
-        for power_on_error in operation.execution.power_on_errors:
-            text = f"{operation.target} stays off: {power_on_error}"
-            self._log("not-switched-on", Level.WARNING, text)
-        self._remove(operation)
+        if error:
+            self._fail(operation, error, now)
+        else:
+            delegate = operation.execution.delegate
+            self._finish(operation, FencingState.SUCCEEDED, delegate, now)
 
     # Agent results.
 
@@ -345,12 +340,7 @@ class Fencer:
     def _finish(
         self, operation: Operation, state: FencingState, delegate: str, now: float
     ) -> None:
-        self._report(operation, state, delegate, now)
-        self._remove(operation)
-
-    def _report(
-        self, operation: Operation, state: FencingState, delegate: str, now: float
-    ) -> None:
+        """Report a fencing, kill its running calls and drop its queued ones."""
         if state is FencingState.SUCCEEDED:
             operation.detail = ""
         entry = replace(operation.entry(state), ended=now, delegate=delegate)
@@ -358,9 +348,6 @@ class Fencer:
             self._backoff.record(operation.target, now, state)
         numbers = tuple(each.number for each in operation.requests if each.number)
         self._effects.append(Finished(entry=entry, requests=numbers))
-
-    def _remove(self, operation: Operation) -> None:
-        """Remove a fencing, killing its running calls and dropping its queued ones."""
         self._effects += self._calls.abandon(operation.number)
         self._queues.remove(operation)
 

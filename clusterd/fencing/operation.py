@@ -18,7 +18,6 @@ class Phase(Enum):
     BACKING_OFF = "backing off"
     QUERYING = "querying devices"
     EXECUTING = "executing"
-    POWERING_ON = "fenced, powering on"
 
 
 @dataclass(slots=True)
@@ -54,10 +53,10 @@ class Operation:
         return any(each.origin is Origin.OPERATOR for each in self.requests)
 
     def can_merge(self, request: Request) -> bool:
-        """Return whether the request is equivalent and the outcome is still open."""
+        """Return whether the request is equivalent."""
         return (
-            self.phase is not Phase.POWERING_ON
-            and request.action is self.request.action
+            request.action is self.request.action
+            and request.fenced_by == self.request.fenced_by
             and request.only == self.request.only
         )
 

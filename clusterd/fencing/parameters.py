@@ -11,7 +11,6 @@ from clusterd.model.fence_hosts import HostMapError, parse_host_list, parse_host
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import ResourceName
 
-_WATCHDOG = "fence_watchdog"
 _PREFIX = "pcmk_"
 _PLAIN = frozenset(
     {"host_list", "host_map", "host_check", "host_argument"}
@@ -50,14 +49,6 @@ def read_device(
     the `pcmk_` prefix are passed to the agent unchanged.
     """
     reader = _Reader(name, params)
-    if agent == _WATCHDOG:
-        hint = (
-            "start clusterd with --watchdog, and remove this device from the"
-            " configuration"
-        )
-        raise DeviceParameterError(
-            name, "agent", "a watchdog is not a fence device", hint
-        )
     reader.refuse_unknown()
     hosts = parse_host_list(params.get("pcmk_host_list", ""))
     host_map = reader.host_map()

@@ -87,7 +87,7 @@ class DeviceRegistry:
         """Return the levels to try with their timeouts; none if no device can."""
         return derive_chain(
             request.target,
-            request.action,
+            request.chain_action,
             self._tiers(request, statuses),
             self.settings,
             delay=request.delay,
@@ -97,14 +97,14 @@ class DeviceRegistry:
         """Like `chain`, but assume that unqueried devices can fence the target."""
         found = tiers(
             request.target,
-            request.action,
+            request.chain_action,
             self._relevant(request),
             self.topology if request.only is None else Topology(),
             lambda device: self._may_fence(device, request.target),
         )
         return derive_chain(
             request.target,
-            request.action,
+            request.chain_action,
             found,
             self.settings,
             delay=request.delay,
@@ -143,7 +143,7 @@ class DeviceRegistry:
         topology = self.topology if request.only is None else Topology()
         return tiers(
             request.target,
-            request.action,
+            request.chain_action,
             self._relevant(request),
             topology,
             lambda device: self._can_fence(device, request.target, statuses),

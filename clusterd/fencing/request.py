@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from clusterd.model.fencing import FenceAction, FencingState
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 
 
 class Origin(Enum):
@@ -21,7 +21,8 @@ class Request:
     `number` is returned with the result. `requested_by` is the coordinator or operator,
     and `reason` a non-empty explanation. `delay` is extra seconds before the first
     device (`delays.priority_delay`). `only` restricts a test to one device, ignoring
-    the topology.
+    the topology. `fenced_by` makes an `on` the end of a reboot instead of an unfencing;
+    it has the devices that fenced the target, and is empty if none succeeded.
     """
 
     number: str
@@ -32,6 +33,12 @@ class Request:
     origin: Origin = Origin.CLUSTER
     delay: float = 0.0
     only: str | None = None
+    fenced_by: tuple[ResourceName, ...] | None = None
+
+    @property
+    def chain_action(self) -> FenceAction:
+        """The action whose levels and steps apply."""
+        return self.action if self.fenced_by is None else FenceAction.REBOOT
 
     def __post_init__(self) -> None:
         """Validate the action and the reason."""

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 class Settings:
     """The fencer's settings, in seconds.
 
-    `timeout` (`fencing-timeout`) limits one level, including delays. `status` is the
+    `timeout` (`fencing-timeout`) limits one level's delays and `off`. `status` is the
     default timeout of `status` and `list`, and `shortest` the minimum derived timeout.
     `pause` separates two tries. `cache` is the lifetime of a `list` result.
     `answer_grace` is the extra wait for the result of a call that timed out.

@@ -1,12 +1,13 @@
 """Expand fencing levels into agent calls and derive the timeout of each call.
 
-`fencing-timeout` is the budget of one level. Configured delays and device timeouts are
-subtracted, and the rest is shared equally among the calls without their own timeout.
-The resulting list of steps is the timeout chain. A chain that exceeds the budget is
-reported when it is configured.
+`fencing-timeout` is the budget for switching off in one level. Configured delays and
+device timeouts are subtracted, and the rest is shared equally among the calls without
+their own timeout. `status` and `on` have timeouts outside the budget. The resulting
+list of steps is the timeout chain. A chain that exceeds the budget is reported when it
+is configured.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Container, Sequence
 from dataclasses import dataclass
 
 from clusterd.fencing.delays import longest_delay
@@ -30,42 +31,53 @@ class Step:
     action: FenceAction
     is_required: bool = True
     verify: bool = False
+    is_reboot: bool = False
+    """It stands for the device's `reboot`, whose timeout and retries come first."""
+
+    @property
+    def timeout_key(self) -> FenceAction:
+        """The action whose `pcmk_*_timeout` applies."""
+        return self._key(self.device.timeouts)
+
+    @property
+    def timeout(self) -> float | None:
+        """The configured timeout, or None."""
+        return self.device.timeout_of(self.timeout_key)
+
+    @property
+    def tries(self) -> int:
+        """The maximum number of calls."""
+        return self.device.tries_of(self._key(self.device.tries))
+
+    def _key(self, configured: Container[FenceAction]) -> FenceAction:
+        is_set = self.is_reboot and FenceAction.REBOOT in configured
+        return FenceAction.REBOOT if is_set else self.action
 
 
 def steps_of(tier: Tier, action: FenceAction) -> tuple[Step, ...]:
     """Return the steps of a level, in order.
 
-    A reboot with several devices is emulated, because a machine with two power supplies
-    would survive two successive reboots. All devices are switched off and then on
-    again, except unfencing devices and those configured to stay off.
+    A reboot switches all devices off and verifies that before it switches any on. The
+    result of an agent's own `reboot` may come before the power is off, or never if the
+    machine cannot start, and two power supplies would survive successive reboots.
     """
-    if action is not FenceAction.REBOOT or len(tier.devices) == 1:
-        return tuple(
-            _step(each, each.effective_action(action)) for each in tier.devices
-        )
+    if action is not FenceAction.REBOOT:
+        return tuple(_step(each, action) for each in tier.devices)
     down = [_step(each, FenceAction.OFF) for each in tier.devices]
+    if len(tier.devices) == 1:
+        (only,) = tier.devices
+        down = [_step(only, only.effective_action(action), is_reboot=True)]
     up = [
-        Step(device=each, action=FenceAction.ON, is_required=False)
-        for each in tier.devices
-        if _is_switched_on_again(each)
+        Step(device=each.device, action=FenceAction.ON, is_required=False)
+        for each in down
+        if each.action is FenceAction.OFF and each.device.powers_on
     ]
     return (*down, *up)
 
 
-def _step(device: Device, action: FenceAction) -> Step:
-    verify = (
-        action is FenceAction.OFF
-        and device.verify
-        and device.supports(FenceAction.STATUS)
-    )
-    return Step(device=device, action=action, verify=verify)
-
-
-def _is_switched_on_again(device: Device) -> bool:
-    if device.unfences:
-        return False
-    stays_off = device.action_overrides.get(FenceAction.REBOOT) == "off"
-    return device.supports(FenceAction.ON) and not stays_off
+def _step(device: Device, action: FenceAction, *, is_reboot: bool = False) -> Step:
+    verify = action is FenceAction.OFF and device.can_verify
+    return Step(device=device, action=action, verify=verify, is_reboot=is_reboot)
 
 
 _ROUNDING = 1e-6
@@ -124,6 +136,22 @@ class Chain:
     def overrun(self) -> str | None:
         """An error with a hint if a level exceeds `fencing-timeout`, or None."""
         return next((each.overrun for each in self.tiers if each.overrun), None)
+
+    def power_on_steps(
+        self, fenced_by: Collection[ResourceName]
+    ) -> tuple[StepTimeouts, ...]:
+        """Return the `on` steps after a reboot that `fenced_by` completed, if any did.
+
+        A failed level may have switched some devices off, so all levels that were tried
+        count, the last one first. There are none if the successful level has none.
+        """
+        found: dict[ResourceName, StepTimeouts] = {}
+        for each in self.tiers:
+            own = {e.step.device.name: e for e in each.limits if not e.step.is_required}
+            found = own | {name: e for name, e in found.items() if name not in own}
+            if {device.name for device in each.tier.devices} == set(fenced_by):
+                return tuple(found.values()) if own else ()
+        return tuple(found.values())
 
 
 def derive_chain(
@@ -188,11 +216,8 @@ def _tier_chain(
     required = [each for each in steps if each.is_required]
     delays = [longest_delay(each.device, each.action, target) for each in required]
     checks = [_verify_timeout(each, settings) for each in steps]
-    fixed = delay + sum(delays) + sum(checks)
-    fixed += sum(each.device.timeout_of(each.action) or 0.0 for each in required)
-    without_timeout = sum(
-        each.device.timeout_of(each.action) is None for each in required
-    )
+    fixed = delay + sum(delays) + sum(each.timeout or 0.0 for each in required)
+    without_timeout = sum(each.timeout is None for each in required)
     share = (settings.timeout - fixed) / without_timeout if without_timeout else 0.0
     granted = max(share, settings.shortest)
     limits = []
@@ -203,7 +228,7 @@ def _tier_chain(
         )
     for position, step in enumerate(steps):
         wait = delays[position] if step.is_required else 0.0
-        own = step.device.timeout_of(step.action)
+        own = step.timeout
         limit = own if own is not None else granted
         if not step.is_required and own is None:
             limit = settings.timeout
@@ -217,7 +242,7 @@ def _tier_chain(
         limits=tuple(limits),
         links=tuple(links),
         total=total,
-        overrun=_overrun(target, tier, total, settings),
+        overrun=_overrun(target, tier, total - sum(checks), settings),
     )
 
 
@@ -229,9 +254,9 @@ def _step_items(
     if wait:
         links.append(_item(tier, name, "delay", wait, "pcmk_delay_base and _max"))
     what = device.action_overrides.get(step.action, step.action.value)
-    tries = device.tries_of(step.action)
-    what += f" (up to {tries} tries)" if tries > 1 else ""
-    source = _source(device, step.action, "share of fencing-timeout")
+    what += f" (up to {step.tries} tries)" if step.tries > 1 else ""
+    default = "share of fencing-timeout" if step.is_required else "fencing-timeout"
+    source = _source(device, step.timeout_key, default)
     if step.is_required:
         links.append(_item(tier, name, what, limit, source))
     else:
@@ -239,7 +264,7 @@ def _step_items(
             ChainItem(
                 level=tier.index,
                 device=name,
-                what=f"{what} (resource recovery does not wait for this step)",
+                what=what,
                 seconds=limit,
                 source=source,
                 counts=False,

@@ -98,7 +98,8 @@ def tiers(
 
     A level is used only if all its devices exist, can fence the target and support the
     action. Without topology, each capable device is an alternative, by descending
-    priority. Unfencing needs all unfencing devices to succeed.
+    priority. Auxiliary devices alone are no tier. Unfencing needs all unfencing devices
+    to succeed.
     """
     able = {
         each.name: each
@@ -109,15 +110,14 @@ def tiers(
         unfencing = [each for each in able.values() if each.unfences]
         return (Tier(index=0, devices=tuple(sorted(unfencing, key=_rank))),)
     levels = topology.levels_of(target)
-    if not levels:
-        ranked = sorted(able.values(), key=_rank)
-        return tuple(Tier(index=0, devices=(each,)) for each in ranked)
     found = [
         Tier(index=level.index, devices=tuple(able[name] for name in level.devices))
         for level in levels
         if all(name in able for name in level.devices)
     ]
-    return tuple(found)
+    if not levels:
+        found = [Tier(index=0, devices=(e,)) for e in sorted(able.values(), key=_rank)]
+    return tuple(e for e in found if not all(each.is_auxiliary for each in e.devices))
 
 
 def _can_perform(device: Device, action: FenceAction) -> bool:

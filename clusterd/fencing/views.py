@@ -3,6 +3,7 @@
 Used by `fencing status`, dry runs and configuration validation.
 """
 
+from collections.abc import Container, Iterator
 from dataclasses import dataclass
 
 from clusterd.fencing.inputs import Configure
@@ -10,7 +11,7 @@ from clusterd.fencing.registry import DeviceRegistry
 from clusterd.fencing.request import Origin, Request
 from clusterd.fencing.timeouts import Chain
 from clusterd.model.fencing import FenceAction
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,17 +57,20 @@ def preview_target(
     return TargetView(target=target, chain=chain, problem=problem or chain.overrun)
 
 
-def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str, ...]:
+def configuration_errors(
+    configure: Configure, action: FenceAction, unusable: Container[ResourceName] = ()
+) -> tuple[str, ...]:
     """Return the errors for which `validate` and `apply` reject a configuration.
 
     These are levels with an unknown device and chains that exceed `fencing-timeout`.
+    The `unusable` devices are reported elsewhere.
     """
     registry = DeviceRegistry(configure)
     found = [
         f"fencing level {level.index} names `{name}`, which is not a fence device"
         for level in configure.topology.levels
         for name in level.devices
-        if registry.device(name) is None
+        if registry.device(name) is None and name not in unusable
     ]
     alike: dict[str, list[str]] = {}
     for view in preview_all_targets(registry, action):
@@ -91,13 +95,31 @@ def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
         for node in sorted({*each.hosts, *each.host_map})
         if node not in {name.lower() for name in registry.nodes}
     ]
+    found += _device_warnings(registry)
     is_delayed = registry.settings.priority_delay > 0 or any(
         each.delay.base or each.delay.maximum or each.delay.per_node
         for each in registry.devices
     )
     if len(registry.nodes) == 2 and registry.devices and not is_delayed:
         found.append(
-            "two nodes without a fencing delay can fence each other at the same time; "
-            "set priority-fencing-delay, or pcmk_delay_base on one device"
+            "two nodes without a fencing delay can fence each other at the same time,"
+            " and then both stay off; set priority-fencing-delay, or pcmk_delay_base on"
+            " one device"
         )
     return tuple(found)
+
+
+def _device_warnings(registry: DeviceRegistry) -> Iterator[str]:
+    in_levels = {name for each in registry.topology.levels for name in each.devices}
+    for each in registry.devices:
+        if each.is_auxiliary and each.name not in in_levels:
+            yield f"fence device {each.name} fences no node until it is in a level"
+        if each.is_auxiliary or each.unfences:
+            continue
+        if each.effective_action(FenceAction.REBOOT) is FenceAction.REBOOT:
+            yield (
+                f"fence device {each.name} is trusted without verification: a reboot"
+                " does not consist of `off` and `status`"
+            )
+        elif each.supports(FenceAction.REBOOT) and not each.supports(FenceAction.ON):
+            yield f"fence device {each.name} has no `on`, so a fenced node stays off"

@@ -2,7 +2,7 @@
 
 Fencing requests are log entries (`StartFencing`), so a new coordinator resumes them.
 The fencer chooses the agents to call. The outcome is committed as `EndFencing`, and a
-success releases the target's resources.
+success releases the target's resources. Only then is a rebooted node switched on.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -31,6 +31,7 @@ from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
+from clusterd.node.power_on import unfinished_reboots
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
 from clusterd.state.held_resources import held_resources, teardown_time
@@ -69,6 +70,8 @@ class FencingDriver:
         """The pending fencings that were submitted to the fencer."""
         self._ending: set[int] = set()
         """The fencings whose `EndFencing` is proposed but not yet applied."""
+        self._powering_on: dict[str, Fencing] = {}
+        """The reboots whose `on` was submitted, by request number."""
         self._proposed: dict[tuple[str, NodeName], float] = {}
         self._lost: dict[tuple[NodeName, int], float] = {}
         """When each session was first seen as lost."""
@@ -100,6 +103,7 @@ class FencingDriver:
             self._start_term(context, term)
         yield from self._update_fencer(context)
         yield from self._sync_requests(context)
+        yield from self._power_on_nodes(context)
         yield from self._fence_lost_nodes(context, context.state.full_members)
         yield from self._unfence_nodes(context, context.state.full_members)
         yield from self._feed_fencer(inputs.Wake(), context)
@@ -130,7 +134,7 @@ class FencingDriver:
         self._term = term
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._lost = {}, {}, {}
-        self._ending = set()
+        self._ending, self._powering_on = set(), {}
         self._fencer.handle(
             inputs.Adopt(past=context.state.fencings, wall=context.wall),
             context.now,
@@ -143,7 +147,7 @@ class FencingDriver:
         if configuration is not self._configuration or nodes != self._nodes:
             self._configuration, self._nodes = configuration, nodes
             wanted = read_fencing_config(configuration, self._traits or {}, nodes=nodes)
-            for error in wanted.errors:
+            for error in wanted.messages:
                 yield Note(name="fence-device", level=Level.ERROR, text=error)
             devices = wanted.configure.devices
             if self._is_racing:
@@ -208,6 +212,28 @@ class FencingDriver:
             delay=self._priority_delay(fencing.target, context.state),
         )
         yield from self._feed_fencer(inputs.Submit(request=request), context)
+
+    def _power_on_nodes(self, context: Context) -> Iterator[FencingOutput]:
+        """Submit the `on` of each reboot, once per term."""
+        if self._fencer is None or self._traits is None or self._is_racing:
+            return
+        for fencing in unfinished_reboots(context):
+            number = f"on-{fencing.number}"
+            if number in self._powering_on:
+                continue
+            self._powering_on[number] = fencing
+            request = Request(
+                number=number,
+                target=fencing.target,
+                action=FenceAction.ON,
+                requested_by=fencing.requested_by,
+                reason=fencing.reason,
+                origin=Origin.OPERATOR if fencing.by_operator else Origin.CLUSTER,
+                fenced_by=fencing.devices,
+            )
+            chain = self._fencer.registry.preview_chain(request)
+            if chain.power_on_steps(fencing.devices):
+                yield from self._feed_fencer(inputs.Submit(request=request), context)
 
     def _priority_delay(self, target: NodeName, state: Replicated) -> float:
         if self._fencer is None or not self._is_racing:
@@ -388,6 +414,9 @@ class FencingDriver:
         self, finished: effects.Finished, requests: tuple[str, ...], context: Context
     ) -> Iterator[FencingOutput]:
         for each in requests:
+            if each in self._powering_on:
+                yield from _report_power_on(self._powering_on[each], finished, context)
+                continue
             number = int(each)
             fencing = self._submitted.get(number)
             if fencing is None:
@@ -402,6 +431,23 @@ class FencingDriver:
                 detail=finished.entry.detail,
                 wall=context.wall,
             )
+
+
+def _report_power_on(
+    reboot: Fencing, finished: effects.Finished, context: Context
+) -> Iterator[FencingOutput]:
+    entry = finished.entry
+    if entry.state is FencingState.FAILED:
+        text = f"{reboot.target} could not be switched on: {entry.detail}"
+        yield Note(name="not-switched-on", level=Level.WARNING, text=text)
+    yield EndFencing(
+        number=reboot.number,
+        target=reboot.target,
+        session=None,
+        state=entry.state,
+        detail=entry.detail,
+        wall=context.wall,
+    )
 
 
 def _is_unfencing_recent(node: NodeName, context: Context) -> bool:

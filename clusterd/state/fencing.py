@@ -7,6 +7,7 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Proof
 from clusterd.state.command import EndFencing, Release, StartFencing
 from clusterd.state.configuration import UNCONFIRMED_RESTORE
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.membership import is_releasable, release
 from clusterd.state.replicated import Replicated
@@ -62,6 +63,8 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
     """Record the outcome of a fencing; a success releases a target that is lost."""
     accepted = Accepted(index=state.index)
     fencing = next((e for e in state.fencings if e.number == command.number), None)
+    if fencing is not None and _is_power_on_result(state, fencing, command):
+        return _end_power_on(state, fencing, command), accepted
     if fencing is None or not fencing.is_pending:
         # Confirmed manually in the meantime, or the node was removed.
         return state, accepted
@@ -86,6 +89,32 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
         node=member.name, session=member.session, proof=Proof.FENCED, wall=command.wall
     )
     return release(changed, freed)
+
+
+def _is_power_on_result(
+    state: Replicated, fencing: Fencing, command: EndFencing
+) -> bool:
+    """Tell whether the command reports the `on` of a reboot that has ended."""
+    return (
+        state.format >= FORMAT_4
+        and command.session is None
+        and fencing.action is FenceAction.REBOOT
+        and not fencing.is_pending
+        and fencing.power_on is None
+    )
+
+
+def _end_power_on(
+    state: Replicated, fencing: Fencing, command: EndFencing
+) -> Replicated:
+    ended = replace(fencing, power_on=command.state)
+    # After a failed fencing, the node is not known to be off.
+    if (fencing.state, command.state) != (FencingState.SUCCEEDED, FencingState.FAILED):
+        return _with_fencing(state, ended)
+    node, why = fencing.target, command.detail
+    text = f"{node} could not be switched on again"
+    event = entry("power-on-failed", text, command.wall, node=node, cause=why)
+    return append_history(_with_fencing(state, replace(ended, detail=why)), event)
 
 
 def _history_entry(ended: Fencing, wall: float) -> HistoryEntry:

@@ -35,7 +35,7 @@ class FenceStepDocument(TypedDict):
 class TargetDocument(TypedDict):
     """How a node would be fenced; `problem` is why that would fail, or empty.
 
-    `total` is the worst-case duration and `limit` the timeout per level, in seconds.
+    `total` is the worst-case duration and `limit` is `fencing-timeout`, in seconds.
     `reset` is the time from lease expiry until the node's watchdog has reset it; 0
     without a watchdog.
     """

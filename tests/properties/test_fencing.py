@@ -108,9 +108,10 @@ def _has_complete_level(site: Site, entry: Entry) -> bool:
 def _did(site: Site, entry: Entry, device: Device, *, is_alone: bool) -> bool:
     """Return whether one device did its part, and was seen off where it can tell."""
     reboots = entry.action is FenceAction.REBOOT and is_alone
+    can_verify = device.verify and "status" in device.actions
     expected = (
         FenceAction.REBOOT
-        if reboots and "reboot" in device.actions
+        if reboots and "reboot" in device.actions and not can_verify
         else FenceAction.OFF
     )
     answers = [

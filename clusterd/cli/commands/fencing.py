@@ -52,7 +52,7 @@ fencing.add_lazy_commands("fencing_level", "level")
 def status(session: Session) -> int:
     """Show the fence devices, fencing timeouts and recent fencing actions.
 
-    Exits with 2 if a node cannot be fenced.
+    Exits with 2 if a node cannot be fenced, or a device cannot be used.
 
     Examples:
       clusterctl fencing status
@@ -63,7 +63,8 @@ def status(session: Session) -> int:
         FencingDocument, document, render_fencing_status(document, session.width)
     )
     is_bad = any(each["problem"] for each in document["targets"])
-    return Exit.NO if is_bad and document["devices"] else Exit.DONE
+    is_bad = bool(document["faults"] or (is_bad and document["devices"]))
+    return Exit.NO if is_bad else Exit.DONE
 
 
 @fencing.command()
@@ -120,7 +121,7 @@ def device() -> None:
 
     Examples:
       clusterctl fencing device list
-      clusterctl resource create ipmi1 fence:ipmilan ip=192.0.2.11 username=admin
+      clusterctl resource create b1 fence:ipmilan ip=192.0.2.11 pcmk_host_list=n1
     """
 
 

@@ -52,6 +52,8 @@ def _headline(document: FencingDocument) -> Line:
     problems = [each["node"] for each in document["targets"] if each["problem"]]
     if not document["enabled"]:
         return line(Span("fencing is disabled", Style.WARN), " (property fencing)")
+    if not document["devices"] and document["faults"]:
+        return line(Span("no fence device can be used", Style.BAD))
     if not document["devices"]:
         text = (
             "no fence device: failover relies on a lost node stopping its own resources"
@@ -90,10 +92,7 @@ def _render_target(target: TargetDocument, width: int) -> Lines:
     lines = [line(Span(target["node"], Style.BOLD), f": {target['action']}")]
     lines += [line("  ", _format_step(each)) for each in target["links"]]
     if target["links"]:
-        total, limit = target["total"], target["limit"]
-        lines.append(
-            line(f"  fencing takes at most {total:g} s in total, {limit:g} s per level")
-        )
+        lines.append(line(f"  fencing takes at most {target['total']:g} s in total"))
     if target["reset"]:
         text = (
             f"  self-fencing: the watchdog resets the node {target['reset']:g} s after"

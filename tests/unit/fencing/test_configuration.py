@@ -58,7 +58,10 @@ def test_devices_levels_and_settings_are_read() -> None:
 
 def test_invalid_device_or_level_is_skipped_with_an_error() -> None:
     configuration = Configuration(
-        resources=(_device("bad", pcmk_off_timeout="soon"), _device("good")),
+        resources=(
+            _device("bad", pcmk_off_timeout="soon"),
+            _device("good", pcmk_host_list="node1"),
+        ),
         fencing_levels=(FencingLevel(level=1, devices=(ResourceName("good"),)),),
     )
 

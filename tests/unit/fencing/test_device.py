@@ -11,7 +11,7 @@ from tests.unit.fencing.site import node, switch
 @pytest.mark.parametrize(
     ("device", "done"),
     [
-        (switch("a"), FenceAction.REBOOT),
+        (switch("a"), FenceAction.OFF),
         (switch("a", actions=("off", "on")), FenceAction.OFF),
         (switch("a", action_overrides={FenceAction.REBOOT: "off"}), FenceAction.OFF),
         (
@@ -28,13 +28,6 @@ def test_effective_reboot_depends_on_the_agents_actions(
     device: Device, done: FenceAction
 ) -> None:
     assert device.effective_action(FenceAction.REBOOT) is done
-
-
-def test_reboot_done_as_off_uses_the_off_timeout() -> None:
-    device = switch("a", actions=("off",), timeouts={FenceAction.OFF: 7.0})
-
-    assert device.timeout_of(FenceAction.REBOOT) == 7.0
-    assert device.timeout_of(FenceAction.ON) is None
 
 
 def test_host_map_lookup_ignores_case() -> None:

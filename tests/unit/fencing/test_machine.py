@@ -1,6 +1,9 @@
 """The `Fencer` against fake power switches."""
 
+from dataclasses import replace
 from itertools import pairwise
+
+import pytest
 
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import Delay, HostCheck
@@ -21,22 +24,23 @@ from tests.unit.fencing.site import (
 )
 
 
-def test_reboot_with_one_device_is_one_call() -> None:
+def test_reboot_is_reported_after_off_and_status() -> None:
     site = Site((switch("ipmi"),))
 
     site.submit()
     site.run()
 
-    assert site.call_names() == ["ipmi reboot"]
+    assert site.call_names() == ["ipmi off", "ipmi status"]
     assert site.finished[0].requests == ("r1",)
     assert site.result().delegate == "node2 with ipmi"
 
 
-def test_off_fails_if_status_reports_on() -> None:
+@pytest.mark.parametrize("action", [FenceAction.OFF, FenceAction.REBOOT])
+def test_fencing_fails_if_status_reports_on(action: FenceAction) -> None:
     site = Site((switch("liar"),))
     site.script("liar", FenceAction.STATUS, DONE, DONE)
 
-    site.submit(request(action=FenceAction.OFF))
+    site.submit(request(action=action))
     site.run()
 
     assert not site.succeeded()
@@ -73,7 +77,7 @@ def test_no_retry_with_little_time_left() -> None:
     soon = Site((switch("ipmi", timeouts=limits),), seconds=5.0)
     late = Site((switch("ipmi", timeouts=limits),), seconds=6.5)
     for site in (soon, late):
-        site.script("ipmi", FenceAction.REBOOT, REFUSED, REFUSED)
+        site.script("ipmi", FenceAction.OFF, REFUSED, REFUSED)
         site.submit()
         site.run()
 
@@ -83,12 +87,12 @@ def test_no_retry_with_little_time_left() -> None:
 
 def test_reachable_target_does_not_run_the_agent() -> None:
     site = Site((switch("ipmi"),), alive=(1, 2, 3))
-    site.script("ipmi", FenceAction.REBOOT, REFUSED)
+    site.script("ipmi", FenceAction.OFF, REFUSED)
 
     site.submit()
     site.run()
 
-    assert [each.node for each in site.calls] == [node(2), node(3)]
+    assert [each.node for each in site.calls] == [node(2), node(3), node(2)]
 
 
 def test_off_is_trusted_without_status_support() -> None:
@@ -111,35 +115,75 @@ def test_agent_without_reboot_only_switches_off() -> None:
     assert site.succeeded()
 
 
+def _power_on(site: Site, *fenced_by: str) -> None:
+    site.submit(replace(request("r2", action=FenceAction.ON), fenced_by=fenced_by))
+    site.run()
+
+
 def test_two_supplies_are_both_off_before_either_is_on() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
 
     site.submit()
     site.run()
+    assert site.succeeded()
+    _power_on(site, "a", "b")
 
     offs = ["a off", "a status", "b off", "b status"]
     assert site.call_names() == [*offs, "a on", "b on"]
-    assert site.succeeded()
 
 
-def test_fencing_succeeds_before_power_on() -> None:
-    site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
-
-    site.submit()
-    site.run()
-
-    assert site.finished_at[0] <= site.times[site.call_names().index("a on")]
-
-
-def test_failed_power_on_is_only_logged() -> None:
+def test_failed_power_on_of_one_supply_does_not_skip_the_other() -> None:
     site = Site((switch("a"), switch("b")), (level(1, "a", "b"),))
     site.script("a", FenceAction.ON, REFUSED, REFUSED)
 
-    site.submit()
-    site.run()
+    _power_on(site, "a", "b")
+
+    assert site.call_names() == ["a on", "a on", "b on"]
+    assert "a: on from node3 failed" in site.result().detail
+
+
+@pytest.mark.parametrize(
+    ("fenced_by", "expected"),
+    [(("a",), "a"), (("b",), "ba"), (("off",), ""), ((), "ba")],
+)
+def test_power_on_covers_the_levels_that_were_tried(fenced_by, expected) -> None:
+    stays_off = switch("off", action_overrides={FenceAction.REBOOT: "off"})
+    levels = (level(1, "a"), level(2, "b"), level(3, "off"))
+    site = Site((switch("a"), switch("b"), stays_off), levels)
+
+    _power_on(site, *fenced_by)
+
+    assert site.call_names() == [f"{each} on" for each in expected]
+
+
+def test_power_on_ignores_the_failure_of_a_level_that_did_not_fence() -> None:
+    site = Site((switch("a"), switch("b")), (level(1, "a"), level(2, "b")))
+    site.script("a", FenceAction.ON, MUTE)
+
+    _power_on(site, "b")
 
     assert site.succeeded()
-    assert any(each.startswith("not-switched-on") for each in site.notes)
+
+
+def test_power_on_does_not_unfence() -> None:
+    devices = (switch("a"), switch("disk", unfences=True))
+    site = Site(devices, (level(1, "disk", "a"),))
+
+    _power_on(site, "disk", "a")
+
+    assert site.call_names() == ["a on"]
+
+
+def test_auxiliary_device_fences_only_beside_another() -> None:
+    devices = (switch("ping", actions=("off",), is_auxiliary=True), switch("ipmi"))
+    alone = Site(devices[:1])
+    beside = Site(devices, (level(1, "ping"), level(2, "ping", "ipmi")))
+    for site in (alone, beside):
+        site.submit()
+        site.run()
+
+    assert not alone.succeeded()
+    assert beside.call_names() == ["ping off", "ipmi off", "ipmi status"]
 
 
 def test_level_fails_if_one_device_fails() -> None:
@@ -157,34 +201,34 @@ def test_level_fails_if_one_device_fails() -> None:
 
 def test_next_level_is_tried_after_a_failure() -> None:
     site = Site((switch("ipmi"), switch("pdu")), (level(1, "ipmi"), level(2, "pdu")))
-    site.script("ipmi", FenceAction.REBOOT, MUTE)
+    site.script("ipmi", FenceAction.OFF, MUTE)
 
     site.submit()
     site.run()
 
-    assert site.call_names() == ["ipmi reboot", "pdu reboot"]
+    assert site.call_names() == ["ipmi off", "pdu off", "pdu status"]
     assert site.result().delegate == "node2 with pdu"
 
 
 def test_retry_runs_on_another_node() -> None:
     site = Site((switch("ipmi"),))
-    site.script("ipmi", FenceAction.REBOOT, REFUSED)
+    site.script("ipmi", FenceAction.OFF, REFUSED)
 
     site.submit()
     site.run()
 
-    assert [each.node for each in site.calls] == [node(2), node(3)]
+    assert [each.node for each in site.calls] == [node(2), node(3), node(2)]
     assert site.succeeded()
 
 
 def test_no_retry_after_a_timeout() -> None:
     site = Site((switch("ipmi"),))
-    site.script("ipmi", FenceAction.REBOOT, MUTE, DONE)
+    site.script("ipmi", FenceAction.OFF, MUTE, DONE)
 
     site.submit()
     site.run()
 
-    assert site.call_names() == ["ipmi reboot"]
+    assert site.call_names() == ["ipmi off"]
     assert "timed out after 60 s and was killed" in site.result().detail
 
 
@@ -195,7 +239,7 @@ def test_equal_requests_are_merged() -> None:
     site.submit(request("r2"))
     site.run()
 
-    assert len(site.calls) == 1
+    assert site.call_names() == ["ipmi off", "ipmi status"]
     assert site.finished[0].requests == ("r1", "r2")
 
 
@@ -206,7 +250,7 @@ def test_different_action_on_the_same_node_waits() -> None:
     site.submit(request("r2", action=FenceAction.OFF, origin=Origin.OPERATOR))
     site.run()
 
-    assert site.call_names()[:2] == ["a reboot", "a off"]
+    assert site.call_names() == ["a off", "a status"] * 2
     assert [each.requests for each in site.finished] == [("r1",), ("r2",)]
 
 
@@ -217,7 +261,7 @@ def test_two_targets_on_one_device_are_serialized() -> None:
     site.submit(request("r2", target=4))
     site.run()
 
-    assert site.times == [100.0, 101.0]
+    assert site.times == [100.0, 101.0, 102.0, 103.0]
     assert len(site.finished) == 2
 
 
@@ -229,19 +273,19 @@ def test_two_targets_on_two_devices_run_in_parallel() -> None:
     site.submit(request("r1", target=1))
     site.submit(request("r2", target=4))
 
-    assert site.call_names() == ["a reboot", "b reboot"]
+    assert site.call_names() == ["a off", "b off"]
 
 
 def test_wait_for_a_busy_device_times_out() -> None:
     long = switch("pdu", timeouts={FenceAction.REBOOT: 500.0})
     site = Site((long,))
-    site.script("pdu", FenceAction.REBOOT, MUTE)
+    site.script("pdu", FenceAction.OFF, MUTE)
 
     site.submit(request("r1", target=1))
     site.submit(request("r2", target=4))
     site.run(until=165.0)
 
-    assert "still running `reboot` for node1" in site.result().detail
+    assert "still running `off` for node1" in site.result().detail
 
 
 def test_unknown_target_is_refused() -> None:
@@ -319,7 +363,7 @@ def test_failed_status_check_excludes_the_device() -> None:
     site.submit()
     site.run()
 
-    assert site.call_names() == ["a status", "b reboot"]
+    assert site.call_names() == ["a status", "b off", "b status"]
 
 
 def test_device_and_request_delays_add_up() -> None:
@@ -328,7 +372,7 @@ def test_device_and_request_delays_add_up() -> None:
     site.submit(request(delay=2.0))
     site.run()
 
-    assert site.times == [105.0]
+    assert site.times == [105.0, 106.0]
 
 
 def test_withdrawal_during_the_delay_cancels_the_fencing() -> None:
@@ -354,7 +398,7 @@ def test_withdrawal_after_the_call_is_ignored() -> None:
 
 def test_confirmation_ends_a_hanging_fencing() -> None:
     site = Site((switch("ipmi"),))
-    site.script("ipmi", FenceAction.REBOOT, MUTE)
+    site.script("ipmi", FenceAction.OFF, MUTE)
     site.submit()
 
     site.feed(Confirm(target=node(1), by="alice"))
@@ -396,7 +440,7 @@ def test_repeated_fencing_is_delayed_and_logged() -> None:
 
     assert "delayed by 10 s" in site.notes[-1]
     assert "once in the last 60 min" in site.notes[-1]
-    assert site.times == [100.0, 111.0]
+    assert site.times == [100.0, 101.0, 112.0, 113.0]
 
 
 def test_each_further_fencing_doubles_the_delay() -> None:
@@ -405,7 +449,7 @@ def test_each_further_fencing_doubles_the_delay() -> None:
         site.submit(request(f"r{number}"))
         site.run()
 
-    waits = [after - before for before, after in pairwise(site.times)]
+    waits = [after - before for before, after in pairwise(site.times[::2])]
     assert waits == [10.0, 20.0, 40.0]
 
 
@@ -418,7 +462,7 @@ def test_operator_request_skips_the_backoff() -> None:
     site.submit(request("r3", origin=Origin.OPERATOR))
     site.run()
 
-    assert site.times == [100.0, 100.0]
+    assert site.times == [100.0] * 4
     assert site.finished[1].requests == ("r2", "r3")
 
 
@@ -432,7 +476,7 @@ def test_device_change_clears_failed_attempts() -> None:
     site.feed(site.configuration())
     site.run()
 
-    assert site.times == [100.0]
+    assert site.times == [100.0] * 2
 
 
 def test_new_coordinator_loads_the_backoff_from_the_log() -> None:
@@ -450,7 +494,7 @@ def test_new_coordinator_loads_the_backoff_from_the_log() -> None:
     site.submit()
     site.run()
 
-    assert site.times == [106.0]
+    assert site.times == [106.0, 107.0]
 
 
 def test_target_fences_itself_as_a_last_resort() -> None:
@@ -471,15 +515,15 @@ def test_fencing_fails_without_a_node_to_run_the_agent() -> None:
 
 def test_lost_caller_is_retried_on_another_node() -> None:
     site = Site((switch("ipmi"),))
-    site.script("ipmi", FenceAction.REBOOT, MUTE)
+    site.script("ipmi", FenceAction.OFF, MUTE)
     site.submit()
 
     site.now += 0.5
     site.set_alive(3)
     site.run()
 
-    assert [each.node for each in site.calls] == [node(2), node(3)]
-    assert site.times == [100.0, 101.5]
+    assert [each.node for each in site.calls] == [node(2), node(3), node(3)]
+    assert site.times == [100.0, 101.5, 102.5]
     assert site.succeeded()
 
 
@@ -531,7 +575,7 @@ def test_named_device_overrides_the_topology() -> None:
     site.submit(request(only="b", origin=Origin.OPERATOR))
     site.run()
 
-    assert site.call_names() == ["b reboot"]
+    assert site.call_names() == ["b off", "b status"]
 
 
 def test_unknown_device_error_lists_the_devices() -> None:
@@ -548,7 +592,7 @@ def test_higher_priority_device_is_tried_first() -> None:
     site.submit()
     site.run()
 
-    assert site.call_names() == ["b reboot"]
+    assert site.call_names() == ["b off", "b status"]
 
 
 def test_reconfiguration_does_not_affect_a_running_fencing() -> None:
@@ -582,7 +626,7 @@ def test_reconfiguration_recomputes_the_backoff() -> None:
     site.feed(site.configuration())
     site.run()
 
-    assert site.times == [100.0, 102.0]
+    assert site.times[::2] == [100.0, 102.0]
 
 
 def test_concurrent_fencings_share_one_query() -> None:

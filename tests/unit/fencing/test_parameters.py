@@ -105,11 +105,6 @@ def test_provides_unfencing_enables_unfencing() -> None:
     assert device.priority == 3
 
 
-def test_watchdog_agent_is_refused() -> None:
-    with pytest.raises(DeviceParameterError, match="--watchdog"):
-        read_device(ResourceName("w"), "fence_watchdog", {})
-
-
 def test_metadata_gives_actions_and_host_argument() -> None:
     metadata = AgentMetadata(
         name=IPMI,

@@ -28,11 +28,15 @@ def _steps(chain: Chain) -> list[tuple[str, float]]:
 def test_single_device_gets_the_whole_timeout() -> None:
     chain = _chain((switch("a"),))
 
-    assert _steps(chain) == [("1 a reboot (up to 2 tries)", 60.0)]
+    assert _steps(chain) == [
+        ("1 a off (up to 2 tries)", 60.0),
+        ("1 a verify that the node is off (status)", 10.0),
+        ("1 a on (up to 2 tries)", 60.0),
+    ]
     assert chain.overrun is None
 
 
-def test_delays_and_status_checks_are_subtracted_first() -> None:
+def test_delays_and_explicit_timeouts_are_subtracted_first() -> None:
     slow = switch("a", delay=Delay(base=5.0))
     fixed = switch("b", timeouts={FenceAction.OFF: 12.0, FenceAction.STATUS: 3.0})
     chain = _chain((slow, fixed), action=FenceAction.OFF, delay=10.0)
@@ -40,12 +44,12 @@ def test_delays_and_status_checks_are_subtracted_first() -> None:
     assert _steps(chain) == [
         ("1 - delay requested before fencing", 10.0),
         ("1 a delay", 5.0),
-        ("1 a off (up to 2 tries)", 20.0),
+        ("1 a off (up to 2 tries)", 33.0),
         ("1 a verify that the node is off (status)", 10.0),
         ("1 b off (up to 2 tries)", 12.0),
         ("1 b verify that the node is off (status)", 3.0),
     ]
-    assert chain.total == 60.0
+    assert chain.total == 60.0 + 10.0 + 3.0
     assert chain.overrun is None
 
 
@@ -53,14 +57,14 @@ def test_power_on_steps_do_not_count() -> None:
     chain = _chain((switch("a"), switch("b")))
 
     assert [each.counts for each in chain.links] == [True] * 4 + [False] * 2
-    assert chain.total == 60.0
+    assert chain.total == 60.0 + 2 * 10.0
 
 
 def test_each_level_gets_the_whole_timeout() -> None:
     chain = _chain((switch("a"),), (switch("b"),), delay=20.0)
 
-    assert [each.total for each in chain.tiers] == [60.0, 60.0]
-    assert _steps(chain)[-1] == ("2 b reboot (up to 2 tries)", 60.0)
+    assert [each.total for each in chain.tiers] == [70.0, 70.0]
+    assert _steps(chain)[-3] == ("2 b off (up to 2 tries)", 60.0)
 
 
 def test_overrun_names_the_needed_timeout() -> None:
@@ -91,7 +95,7 @@ def test_queries_run_first_and_in_parallel() -> None:
         ("0 a check that the device can fence the node (list)", 25.0),
         ("0 b check that the device can fence the node (status)", 10.0),
     ]
-    assert chain.total == 25.0 + 60.0 + 60.0
+    assert chain.total == 25.0 + 70.0 + 70.0
 
 
 @pytest.mark.parametrize("delay", [0.0, 7.0, 30.0])
@@ -104,7 +108,7 @@ def test_derived_timeouts_add_up_to_the_level_timeout(
     settings = Settings(timeout=120.0)
     chain = _chain(devices, action=action, delay=delay, settings=settings)
 
-    assert chain.total == pytest.approx(120.0)
+    assert chain.total == pytest.approx(120.0 + count * settings.status)
     assert chain.overrun is None
 
 
@@ -121,8 +125,43 @@ def _words(action: FenceAction, *devices: Device) -> list[str]:
     ]
 
 
-def test_single_device_reboots_directly() -> None:
-    assert _words(FenceAction.REBOOT, switch("a")) == ["reboot a"]
+@pytest.mark.parametrize(
+    ("actions", "overrides", "expected"),
+    [
+        ("on off reboot status", {}, ["off a verified", "on a after"]),
+        ("off reboot status", {}, ["off a verified"]),
+        ("on off status", {}, ["off a verified"]),
+        ("off", {}, ["off a"]),
+        ("reboot", {}, ["reboot a"]),
+        ("on off reboot", {}, ["reboot a"]),
+        ("on off reboot status", {"reboot": "off"}, ["off a verified"]),
+        ("on off reboot status", {"reboot": "poweroff"}, ["off a verified"]),
+        (
+            "on off reboot status",
+            {"reboot": "reboot"},
+            ["off a verified", "on a after"],
+        ),
+        ("on off reset status", {"reboot": "reset"}, ["reboot a"]),
+        ("on off reboot status", {"off": "reboot"}, ["reboot a"]),
+        ("on cut reboot status", {"off": "cut"}, ["off a verified", "on a after"]),
+    ],
+)
+def test_reboot_steps_depend_on_the_agents_actions(actions, overrides, expected):
+    named = {FenceAction(key): value for key, value in overrides.items()}
+    device = switch("a", actions=actions.split(), action_overrides=named)
+
+    assert _words(FenceAction.REBOOT, device) == expected
+
+
+@pytest.mark.parametrize("key", [FenceAction.REBOOT, FenceAction.OFF])
+def test_off_of_a_reboot_has_the_configured_timeout_and_retries(key) -> None:
+    device = switch("a", timeouts={FenceAction.OFF: 7.0, key: 60.0}, tries={key: 3})
+
+    chain = _chain((device,))
+
+    assert _steps(chain)[0] == ("1 a off (up to 3 tries)", 60.0)
+    assert chain.links[0].source == f"pcmk_{key.value}_timeout"
+    assert chain.overrun is None
 
 
 def test_reboot_with_several_devices_is_off_then_on() -> None:

@@ -54,9 +54,9 @@ def _is_online(world: World, watcher: NodeName, name: NodeName) -> bool:
 
 
 def _acting(world: World) -> list[CallFenceAgent]:
-    """Return the calls that switch something."""
-    harmless = (FenceAction.STATUS, FenceAction.MONITOR, FenceAction.LIST)
-    return [e for e in world.fenced if e.instruction.action not in harmless]
+    """Return the calls that switch a node off."""
+    cutting = (FenceAction.OFF, FenceAction.REBOOT)
+    return [e for e in world.fenced if e.instruction.action in cutting]
 
 
 def test_fencing_recovers_address_before_the_lease_expires() -> None:

@@ -96,7 +96,8 @@ def upgraded(text):
     ("params", "seconds"),
     [
         (None, 3.0),
-        ("{}", 0.0),
+        ("{}", 3.0),  # This agent cannot select its target.
+        ("{pcmk_host_check: none}", 0.0),
         ("{pcmk_host_list: n3}", 0.0),
         ("{pcmk_host_map: 'n3:7'}", 0.0),
         ("{pcmk_host_list: n1 n2}", 3.0),

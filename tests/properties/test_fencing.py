@@ -160,7 +160,10 @@ def test_calls_stay_within_the_retry_limit(site: Site, action: FenceAction) -> N
         levels_in = sum(device.name in e.devices for e in named) if named else 1
         for each in FenceAction:
             extra = 1 if each in (FenceAction.STATUS, FenceAction.LIST) else 0
-            allowed = levels_in * device.tries_of(each) + extra
+            tries = device.tries_of(each)
+            if each is FenceAction.OFF:  # It may stand for the requested reboot.
+                tries = max(tries, device.tries_of(action))
+            allowed = levels_in * tries + extra
             assert counts[device.name, each] <= allowed
 
 

@@ -311,7 +311,7 @@ EFFECTS = [
     ("set.symmetrical", "resources: {a: {E, meta: {target-role: started}}, b: {E}}; " + order("sets: [{members: [a, b], «symmetrical: false»}]"), partial(edit, "started", "stopped"), "b@n2"),
     ("set.ordering", f"{A_STOPPED}; " + colocation("sets: [{members: [a, b], «ordering: listed»}]"), placed, "b@n1"),
     ("properties.fencing", properties("«fencing: false»") + f"; {DEVICES}", fenced, []),
-    ("properties.fencing-action", properties("«fencing-action: 'off'»") + f"; {DEVICES}", fenced, ["x off 50", "x status 10"]),
+    ("properties.fencing-action", properties("«fencing-action: 'off'»") + f"; {DEVICES}", fenced, ["x off 60", "x status 10"]),
     ("properties.fencing-timeout", properties("«fencing-timeout: 20s»") + f"; {DEVICES}", fenced, ["x off 20", "x status 10", "x on 20"]),
     ("fencing-level.node", f"{DEVICES}; fencing-levels: [«{{level: 1, devices: [y], node: n1}},» {{level: 1, devices: [y], node: n2}}]", fenced, ["y off 60", "y status 10", "y on 60"]),
     ("fencing-level.pattern", level("pattern: 'n«[1]|»2'"), fenced, ["y off 60", "y status 10", "y on 60"]),

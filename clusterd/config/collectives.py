@@ -137,7 +137,12 @@ class CollectiveReader:
             promoted_maximum_per_node=entry.maybe_integer("promoted-max-per-node"),
             params=entry.texts("params"),
             rules=read_rules(entry, COLLECTIVE_RULE),
+            synchronous_replicas=entry.maybe_integer("synchronous-replicas"),
         )
+        if needed := _synchronous_requirement(clone):
+            text = f"`synchronous-replicas` needs {needed}"
+            at = entry.key_span("synchronous-replicas")
+            entry.report.error(Code.BAD_VALUE, text, at)
         if child is not None:
             self.clones[name] = clone
 
@@ -220,6 +225,22 @@ class CollectiveReader:
             return False
         self._owner[name] = owner
         return True
+
+
+def _synchronous_requirement(clone: Clone) -> str:
+    """Return what the clone lacks for its `synchronous-replicas`; empty if nothing."""
+    count = clone.synchronous_replicas
+    if count is None:
+        return ""
+    if not clone.promotable:
+        return "`promotable: true`"
+    if clone.promoted_maximum not in (None, 1):
+        return "a single primary (`promoted-max: 1`)"
+    if clone.maximum is not None and 0 < clone.maximum <= count:
+        return f"at least {count + 1} instances, but `max` is {clone.maximum}"
+    if clone.globally_unique or clone.lacks_named_instances:
+        return "a clone that is not globally unique"
+    return ""
 
 
 def _sort_key(

@@ -413,6 +413,18 @@ CLONE = Shape(
             unset="1",
             attribute="promoted_maximum_per_node",
         ),
+        Field(
+            "synchronous-replicas",
+            Kind.INTEGER,
+            "Number of replicas that acknowledge each commit, as in PostgreSQL's"
+            " `ANY n`. A replica is then promoted only while the last primary runs, or"
+            " while at most this many servers are missing, so that a running one has"
+            " every commit. The agent must refuse to promote an instance that is behind"
+            " another. For a promotable clone with one primary.",
+            unset="a promotion does not wait for other replicas",
+            minimum=1,
+            maximum=10_000,
+        ),
         Field("params", Kind.TEXTS, "Default parameters for the instances."),
         Field(
             "meta",

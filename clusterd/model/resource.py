@@ -249,6 +249,8 @@ class Clone:
 
     If there are any, `child` is only their template and does not run.
     """
+    synchronous_replicas: int | None = None
+    """The number of replicas that acknowledge each commit (log format 4)."""
 
     @property
     def lacks_named_instances(self) -> bool:

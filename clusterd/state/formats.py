@@ -64,6 +64,12 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         reset = partial(replace, ignores_target=False)
         tops = tuple(map_primitives(each, reset) for each in configuration.resources)
         configuration = replace(configuration, resources=tops)
+    if number < FORMAT_4 and synchronous_clones(configuration):
+        tops = tuple(
+            replace(e, synchronous_replicas=None) if isinstance(e, Clone) else e
+            for e in configuration.resources
+        )
+        configuration = replace(configuration, resources=tops)
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
         configuration = replace(configuration, properties=properties)
@@ -114,6 +120,12 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
     resources = tuple(map_primitives(each, upgrade) for each in old.resources)
     properties = replace(old.properties, failure_retry=new.properties.failure_retry)
     return replace(old, resources=resources, properties=properties)
+
+
+def synchronous_clones(configuration: Configuration) -> list[Clone]:
+    """Return the clones with `synchronous-replicas`, which needs format 4."""
+    clones = (each for each in configuration.resources if isinstance(each, Clone))
+    return [each for each in clones if each.synchronous_replicas]
 
 
 def uses_release_stop(configuration: Configuration) -> bool:

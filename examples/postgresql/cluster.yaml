@@ -14,8 +14,11 @@ resources:
     params: {ip: 203.0.113.10}
 
 clones:
-  # Without `notify`, every action of the agent fails.
-  db: {resource: postgres, promotable: true, notify: true}
+  db:
+    resource: postgres
+    promotable: true
+    notify: true  # Without it, every action of the agent fails.
+    synchronous-replicas: 1  # As in `synchronous_standby_names = 'ANY 1 (*)'`.
 
 constraints:
   colocation:

@@ -89,6 +89,7 @@ def update(session: Session, name: str, **options: Unpack[UpdateOptions]) -> int
     Examples:
       clusterctl clone update haproxy-clone max=2
       clusterctl clone update haproxy-clone --meta priority=10
+      clusterctl clone update db-clone synchronous-replicas=1
     """
     return update_object(session, "clone", name, options)
 

@@ -40,9 +40,15 @@ class Kind:
     """The resource whose move changes the server at the address."""
 
 
+def _asynchronous_example():
+    found = yaml.safe_load(EXAMPLE.read_text())
+    del found["clones"]["db"]["synchronous-replicas"]
+    return found
+
+
 def _configuration(agent, params, monitors=(), **clone):
     """Return the example's configuration with another agent."""
-    found = yaml.safe_load(EXAMPLE.read_text())
+    found = _asynchronous_example()
     found["resources"]["server"] = {"agent": f"ocf:heartbeat:{agent}", "params": params}
     if monitors:
         found["resources"]["server"]["operations"] = {"monitor": monitors}
@@ -77,11 +83,7 @@ _PG = {
     "rebuild": _PG_COPY,
 }
 _ASYNCHRONOUS = f"sed -i /synchronous_standby/d {_PG_CONFIG}/conf.d/cluster.conf"
-_PAF = {
-    "configuration": yaml.safe_load(EXAMPLE.read_text()),
-    "packages": ("postgresql", "resource-agents-paf"),
-    **_PG,
-}
+_PAF = {"packages": ("postgresql", "resource-agents-paf"), **_PG}
 _INSTALL_PAF = scripts(section(PAGE, "Install it"))
 _PGSQL = {
     "pgctl": "/usr/lib/postgresql/15/bin/pg_ctl",
@@ -165,9 +167,15 @@ _ACCOUNTS = {
 }
 
 KINDS = {
-    "pgsqlms": Kind(setup=[*_INSTALL_PAF, *_PG_SETUP], **_PAF),
+    "pgsqlms": Kind(
+        configuration=yaml.safe_load(EXAMPLE.read_text()),
+        setup=[*_INSTALL_PAF, *_PG_SETUP],
+        **_PAF,
+    ),
     "pgsqlms-async": Kind(
-        setup=[*_INSTALL_PAF, *_PG_SETUP, (ALL, _ASYNCHRONOUS)], **_PAF
+        configuration=_asynchronous_example(),
+        setup=[*_INSTALL_PAF, *_PG_SETUP, (ALL, _ASYNCHRONOUS)],
+        **_PAF,
     ),
     "pgsql": Kind(
         configuration=_configuration("pgsql", _PGSQL, _PGSQL_MONITORS),

@@ -35,6 +35,12 @@ class Promotion:
     """A primary's release class is `process`, and a failed stop kills its processes."""
     has_crashed: bool = False
     """The agent on `node` has reported a failed primary, and no running one since."""
+    servers: tuple[NodeName, ...] = ()
+    """The nodes that may hold commits: those on which an instance has been started.
+    Like `followers`, only for a clone with `synchronous-replicas` (log format 4)."""
+    followers: tuple[NodeName, ...] = ()
+    """The replicas with a promotion score of at least 0 when they last ran beside the
+    primary on `node`."""
 
 
 def is_promotable(resource: Resource) -> bool:
@@ -72,7 +78,7 @@ def score_attributes(
     clone: Clone, attributes: Iterable[NodeAttribute]
 ) -> tuple[NodeAttribute, ...]:
     """Return those attributes that are promotion scores of the clone."""
-    names = _score_names(clone)
+    names = score_names(clone)
     return tuple(
         each
         for each in attributes
@@ -92,12 +98,13 @@ def score_in(clone: Clone, values: Mapping[str, str]) -> int | None:
 
     That of a group is the sum over its members, as in the scheduler (PLC-110).
     """
-    names = _score_names(clone) & values.keys()
+    names = score_names(clone) & values.keys()
     scores = [attribute_score(values, name) or 0 for name in names]
     if not scores:
         return None
     return max(scores) if clone.copies else sum(scores)
 
 
-def _score_names(clone: Clone) -> set[str]:
+def score_names(clone: Clone) -> set[str]:
+    """Return the names of the attributes that hold the clone's promotion scores."""
     return {f"master-{each.name}" for each in (clone.child, *primitives_of(clone))}

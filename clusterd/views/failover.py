@@ -1,9 +1,10 @@
 """Describe what a failover waits for, and find resources that cannot fail over."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from clusterd.model.constraint import Colocation
+from clusterd.model.data_loss import data_refusals, staying_instances
 from clusterd.model.exclusive import release_in_force
 from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -148,20 +149,108 @@ def _of_clone(
     running = active_instances(state, clone)
     if not running.keys() & primaries:
         return
-    if len(running) == 1 and len(hosts_of(state, clone.name)) > 1:
-        cause = "no replica runs, so synchronous replication would also block writes"
+    if cause := _replica_shortage(clone, state, running):
         hint = f"clusterctl explain {clone.name}"
         yield Obstacle(resource=clone.name, cause=cause, hint=hint)
-    replicas = [
+    replicas = _candidates(clone, state, primaries)
+    if cause := promotion_obstacles(state, clone, replicas, without=primaries):
+        hint = _replication_hint(clone, state, replicas, primaries)
+        yield Obstacle(resource=clone.name, cause=cause, hint=hint)
+    elif replicas and needs_fencing:
+        yield Obstacle(resource=clone.name, cause=NEEDS_FENCING, hint=_FENCING_HINT)
+
+
+def replication_warnings(before: Replicated, after: Replicated) -> Iterator[str]:
+    """Yield what a standby, ban or node removal takes from clones with one primary.
+
+    `after` is the state once the change is committed, before any instance has stopped.
+    """
+    if before.status.holds is after.status.holds and before.members is after.members:
+        return
+    for clone in after.configuration.resources:
+        if not isinstance(clone, Clone) or not has_one_primary(clone):
+            continue
+        known = list(_replication_risks(clone, before))
+        yield from (e for e in _replication_risks(clone, after) if e not in known)
+        last = after.status.promotion_of(clone.name)
+        for node in last.servers if last else ():
+            if before.member(node) and not after.member(node):
+                yield (
+                    f"{node} still counts as a missing server of {clone.name};"
+                    f" {_reset_hint(clone)}"
+                )
+
+
+def _replication_risks(clone: Clone, state: Replicated) -> Iterator[str]:
+    """Yield the clone's problems once its banned and standby instances have stopped."""
+    running, staying = active_instances(state, clone), staying_instances(state, clone)
+    primaries = [each for each in promoted_nodes(clone, state) if each in running]
+    if not primaries or not staying:
+        return
+    name, replicas = clone.name, _candidates(clone, state, primaries)
+    if staying.isdisjoint(primaries):
+        refusals = data_refusals(state, clone, replicas)
+        if refusals and len(refusals) == len(replicas):
+            cause = promotion_obstacles(state, clone, replicas)
+            yield f"{name} will have no primary: {cause}"
+            return
+        # Suppose that the role moves to the first replica that can take it.
+        primaries = [each for each in replicas if each not in refusals][:1]
+        replicas = [each for each in replicas if each not in primaries]
+    cause = _replica_shortage(clone, state, staying)
+    if clone.synchronous_replicas and not cause:
+        cause = promotion_obstacles(state, clone, replicas, without=primaries)
+    if primaries and cause:
+        yield f"{name} will be unable to fail over: {cause}"
+
+
+def _candidates(
+    clone: Clone, state: Replicated, primaries: Sequence[NodeName]
+) -> list[NodeName]:
+    """Return the running replicas that the operator allows to be promoted."""
+    running = active_instances(state, clone)
+    return [
         each
         for each in _targets(_with_primaries(clone, state), primaries, state)
         if each in running and not is_promotion_banned(clone, each, state)
     ]
-    if cause := promotion_obstacles(state, clone, replicas):
-        hint = "check the replication; the agent decides which replica can be promoted"
-        yield Obstacle(resource=clone.name, cause=cause, hint=hint)
-    elif replicas and needs_fencing:
-        yield Obstacle(resource=clone.name, cause=NEEDS_FENCING, hint=_FENCING_HINT)
+
+
+def _replica_shortage(
+    clone: Clone, state: Replicated, running: Collection[NodeName]
+) -> str:
+    """Say if too few of the `running` instances are replicas for commits to return."""
+    replicas, needed = len(running) - 1, clone.synchronous_replicas
+    if needed and replicas < needed:
+        count = f"only {replicas} of the {needed} synchronous replicas can acknowledge"
+        return f"{count if replicas else 'no replica runs'}, so commits do not return"
+    if not replicas and len(hosts_of(state, clone.name)) > 1:
+        return "no replica runs, so synchronous replication would also block writes"
+    return ""
+
+
+def _replication_hint(
+    clone: Clone,
+    state: Replicated,
+    replicas: Sequence[NodeName],
+    primaries: Sequence[NodeName],
+) -> str:
+    refusals = data_refusals(state, clone, replicas, without=primaries)
+    missing = {node for each in refusals.values() for node in each.missing}
+    if stopped := sorted(missing - active_instances(state, clone).keys()):
+        where = abbreviate(stopped)
+        return f"run a replica on {where} again; if you cannot, {_reset_hint(clone)}"
+    hint = "check the replication; the agent decides which replica can be promoted"
+    if unrated := sorted(missing.difference(primaries)):
+        return f"{hint}, and has not accepted that on {abbreviate(unrated)}"
+    return hint
+
+
+def _reset_hint(clone: Clone) -> str:
+    return (
+        "wait until a commit succeeds without it, then remove `synchronous-replicas`"
+        f" from {clone.name} and set it again"
+    )
 
 
 def _unfenced(state: Replicated, protection: Sequence[ProtectionDocument]) -> set[str]:

@@ -5,16 +5,18 @@ from functools import reduce
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation
+from clusterd.model.data_loss import data_refusals
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import score_in, unmonitored_roles
 from clusterd.model.resource import Clone, Resource, Role, names_within, primitives_of
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.state.activity import is_active, is_promoted, promoted_nodes
-from clusterd.state.documents import ProblemDocument
+from clusterd.state.documents import ProblemDocument, WaitDocument
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.promotions import active_instances, is_outdated
+from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import wants_promotion
 from clusterd.views.bans import is_banned, node_attributes, promotion_constraints
 from clusterd.views.problem_document import problem
 from clusterd.views.relations import colocation_pairs
@@ -41,18 +43,27 @@ def score_obstacle(
 
 
 def promotion_obstacles(
-    state: Replicated, clone: Clone, nodes: Collection[NodeName]
+    state: Replicated,
+    clone: Clone,
+    nodes: Collection[NodeName],
+    *,
+    without: Collection[NodeName] = (),
 ) -> str:
     """Say why no instance on `nodes` is sure to be promoted; empty if one is.
 
     A resource that the primary is colocated with may move to any of the nodes, so an
     instance that depends on its score suffices only if every other instance does.
+    The instances on the nodes `without` are assumed to have failed.
     """
+    refusals = data_refusals(state, clone, nodes, without=without)
+    last = state.status.promotion_of(clone.name)
 
     def obstacle(node: NodeName, *, follows: bool) -> str:
-        if is_outdated(state, clone.name, node):
-            return "a former primary that may lack data"
-        return score_obstacle(state, clone, node, follows=follows)
+        why = score_obstacle(state, clone, node, follows=follows)
+        # A negative score is the usual reason why a replica is not known to follow.
+        if last and node in refusals and (node in last.outdated or not why):
+            return refusals[node].reason
+        return why
 
     if not all(obstacle(node, follows=False) for node in nodes):
         return ""
@@ -64,16 +75,51 @@ def promotion_obstacles(
 
 
 def outdated_hint(state: Replicated, clone: Clone) -> str:
-    """Say how to get a primary if a former one is outdated; empty if none is."""
+    """Say how to get a primary if instances may lack data; empty if none does.
+
+    The way that keeps every change comes first, and the override second.
+    """
     last = state.status.promotion_of(clone.name)
-    if last is None or not last.outdated:
+    running = active_instances(state, clone)
+    refusals = data_refusals(state, clone, running)
+    if last is None or not (refusals or last.outdated):
         return ""
     hint = f"bring back the instance on {last.node}, which was promoted last"
-    running = active_instances(state, clone)
-    if nodes := [each for each in last.outdated if each in running]:
-        move = f"clusterctl move {clone.name} {nodes[-1]} --override outdated"
-        return f"{hint}; to lose its changes instead: {move}"
-    return "" if last.node in running else hint
+    if not refusals:
+        return "" if last.node in running else hint
+    missing = max(each.missing for each in refusals.values())
+    needed = len(missing) - (clone.synchronous_replicas or 0)
+    replicas = [each for each in missing if each in last.followers]
+    if 0 < needed <= len(replicas):
+        some = f"{needed} of " if needed < len(replicas) else ""
+        hint += f", or on {some}{abbreviate(replicas)}"
+
+    def rank(node: NodeName) -> tuple[bool, bool, int]:
+        """Prefer a node that `move` accepts, a replica, and a later primary."""
+        age = last.outdated.index(node) if node in last.outdated else len(last.outdated)
+        return not score_obstacle(state, clone, node), node in last.followers, age
+
+    move = f"clusterctl move {clone.name} {max(refusals, key=rank)} --override outdated"
+    return f"{hint}; to accept the loss of changes instead: {move}"
+
+
+def data_waits(state: Replicated) -> Iterator[WaitDocument]:
+    """Yield a wait for each clone whose promotion is held back for lack of data."""
+    for last in state.status.promotions:
+        clone = state.configuration.top_of(last.clone)
+        if not isinstance(clone, Clone) or not wants_promotion(clone, state):
+            continue
+        running = active_instances(state, clone)
+        refusals = data_refusals(state, clone, running)
+        if not refusals or any(e in running for e in promoted_nodes(clone, state)):
+            continue
+        if promotion_obstacles(state, clone, running):
+            text = (
+                f"an instance with all data, such as that on {last.node}, or"
+                f" `clusterctl move {clone.name} NODE --override outdated`, for the"
+                f" promotion of {clone.name}"
+            )
+            yield {"kind": "confirmation", "node": last.node, "text": text}
 
 
 def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -> str:

@@ -35,6 +35,7 @@ from clusterd.api.responses import CancelDocument
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.configuration import Configuration
+from clusterd.model.data_loss import data_refusals
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, OnFail
@@ -124,8 +125,7 @@ def move(
     """Move a resource, or the promoted role of a clone, without leaving a constraint.
 
     Refused with `E-NOT-STAY` if the scheduler would move it back, and with `E-NOT-SAFE`
-    if `node` is a former primary that may lack data, unless `override` lists
-    `outdated`.
+    if the instance on `node` may lack data, unless `override` lists `outdated`.
     """
     name = known_resource(resource, state)
     target = None if node is None else known_node(node, state)
@@ -181,12 +181,15 @@ def _move_promoted_role(
 ) -> Change:
     promoted = promoted_nodes(clone, state)
     last = state.status.promotion_of(clone.name)
-    is_outdated = last is not None and target in last.outdated
-    if last is not None and is_outdated:
+    refusal = target and data_refusals(state, clone, [target]).get(target)
+    is_outdated = bool(refusal)
+    if last is not None and target is not None and refusal:
         if "outdated" not in override:
+            if target not in last.outdated:  # Do not advise an override in vain.
+                _require_candidate(clone, target, state)
             raise not_safe(
-                f"{target} is a former primary of {clone.name}, and may lack the"
-                f" changes that were made on {last.node} since",
+                f"{target} is {refusal.reason}: changes that were made on {last.node}"
+                " could be lost",
                 "to promote it and lose those changes, add --override outdated",
             )
         promoted = [each for each in promoted if each != target]
@@ -200,10 +203,7 @@ def _move_promoted_role(
             f"clusterctl explain {clone.name}",
         )
     if target is not None:
-        _require_available(target, state)
-        if why := score_obstacle(state, clone, target):
-            text = f"{clone.name} cannot be promoted on {target}: {why}"
-            raise request_error("E-NO-TARGET", text, f"clusterctl explain {clone.name}")
+        _require_candidate(clone, target, state)
     source = next(iter(promoted), None)
     started = Move(
         resource=clone.name,
@@ -219,6 +219,13 @@ def _move_promoted_role(
         f"{clone.name}  promoted on {source or 'no node'} → {target or 'elsewhere'}"
     )
     return Change(commands=(StartMove(move=started),), summary=(summary,))
+
+
+def _require_candidate(clone: Clone, node: NodeName, state: Replicated) -> None:
+    _require_available(node, state)
+    if why := score_obstacle(state, clone, node):
+        text = f"{clone.name} cannot be promoted on {node}: {why}"
+        raise request_error("E-NO-TARGET", text, f"clusterctl explain {clone.name}")
 
 
 def _require_unpinned(name: ResourceName, state: Replicated) -> None:

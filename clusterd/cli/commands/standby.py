@@ -52,6 +52,8 @@ def standby(
 ) -> int:
     """Put NODES in standby: move their resources off and place no new ones.
 
+    Warns if a replicated database would be left unable to commit or to fail over.
+
     Examples:
       clusterctl standby node1 -m "kernel update"
       clusterctl standby node1 --for 2h    expires after two hours

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from clusterd.model.activity import may_be_promoted
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cluster import ClusterState
+from clusterd.model.data_loss import data_refusals
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.promotion import Promotion, promotion_score, score_attributes
 from clusterd.model.resource import Clone, primitives_of
@@ -23,16 +24,14 @@ class Correction(NamedTuple):
 
 
 def corrections(state: ClusterState) -> Iterator[Correction]:
-    """Yield the bans of former primaries and the preferences for the last one."""
-    members = {each.name for each in state.members} if state.status.promotions else ()
+    """Yield the bans for lack of data, and the preferences for the last primary."""
+    members = [each.name for each in state.members] if state.status.promotions else []
     for last in state.status.promotions:
         clone = state.configuration.top_of(last.clone)
         if not isinstance(clone, Clone):
             continue  # It is planned separately.
-        for node in last.outdated:
-            if node in members:
-                reason = f"former primary; {last.node} was promoted after it"
-                yield Correction(last.clone, node, -INFINITY, reason)
+        for node, refusal in data_refusals(state, clone, members).items():
+            yield Correction(last.clone, node, -INFINITY, refusal.reason)
         if last.node in members and (score := _preference(state.status, clone, last)):
             yield Correction(last.clone, last.node, score, "promoted last")
 

@@ -1,0 +1,184 @@
+"""Decide whether a promotion is refused because the instance may lack data.
+
+There are two reasons. A former primary lacks what its successor has committed. And with
+`synchronous-replicas: N`, a commit is only known to be on N + 1 servers, so it may be
+on none of the running ones if more than N are missing. Otherwise one of those has every
+commit, and the agent must choose it. See docs/explanation/promotable-clones.md.
+"""
+
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from clusterd.model.activity import may_be_promoted
+from clusterd.model.configuration import Configuration
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.promotion import Promotion, promotion_score
+from clusterd.model.resource import Clone, names_within, primitives_of
+from clusterd.model.result import ExitCode, Outcome
+from clusterd.model.status import HoldKind, NodeHistory, Status
+
+_RUNNING = (
+    ExitCode.SUCCESS,
+    ExitCode.PROMOTED,
+    ExitCode.DEGRADED,
+    ExitCode.PROMOTED_DEGRADED,
+)
+
+
+class ClusterFacts(Protocol):
+    """What the replicated state and the scheduler's input have in common."""
+
+    @property
+    def configuration(self) -> Configuration:
+        """The configuration in force."""
+
+    @property
+    def members(self) -> tuple[Member, ...]:
+        """The members, whatever their state."""
+
+    @property
+    def status(self) -> Status:
+        """The operation histories, holds, attributes and promotions."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DataRefusal:
+    """Why only an operator may promote an instance."""
+
+    reason: str
+    """Completes the sentence `NODE is ...`."""
+    missing: tuple[NodeName, ...] = ()
+    """The servers that may have the only copies of a commit, if that is the reason."""
+
+
+def data_refusals(
+    state: ClusterFacts,
+    clone: Clone,
+    nodes: Iterable[NodeName],
+    *,
+    without: Collection[NodeName] = (),
+) -> dict[NodeName, DataRefusal]:
+    """Return those of `nodes` on which a promotion could lose data, with the reason.
+
+    The instances on the nodes `without` are assumed to have failed.
+    """
+    last = state.status.promotion_of(clone.name)
+    if last is None:
+        return {}
+    tolerated = clone.synchronous_replicas or 0
+    running = staying_instances(state, clone).difference(without) if tolerated else ()
+    present = {each for each in running if each in (last.node, *last.followers)}
+    missing = tuple(each for each in last.servers if each not in present)
+    accepted = {
+        each.node
+        for each in state.status.moves
+        if each.resource == clone.name and each.accepts_outdated
+    }
+    found = {}
+    for node in nodes:
+        if node in last.outdated:
+            found[node] = DataRefusal(reason="a former primary that may lack data")
+        elif not tolerated or node == last.node or node in accepted:
+            continue
+        elif node not in present:
+            reason = f"not known to run as a replica of {last.node}"
+            found[node] = DataRefusal(reason=reason)
+        elif last.node not in present and len(missing) > tolerated:
+            reason = f"a replica that may lack commits held by {', '.join(missing)}"
+            found[node] = DataRefusal(reason=reason, missing=missing)
+    return found
+
+
+def staying_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:
+    """Return the nodes whose instance runs without a failure and is not to stop.
+
+    A transition stops instances before it promotes, so the agent would not compare one
+    that is banned or in standby.
+    """
+    status, names = state.status, names_within(clone)
+    leaving = {each.name for each in state.configuration.nodes if each.standby}
+    leaving.update(
+        each.node
+        for each in status.holds
+        if each.node and not each.is_promotion
+        if each.kind is HoldKind.STANDBY
+        or (each.kind is HoldKind.BAN and each.resource in names)
+    )
+    return _healthy_instances(state, clone) - leaving
+
+
+def track_replicas(
+    state: ClusterFacts, clone: Clone, last: Promotion | None
+) -> Promotion | None:
+    """Return the clone's updated record `last` with its `servers` and `followers`.
+
+    `state` still has the previous record. A server is never dropped, not even by a
+    promotion: no result shows that the others have since received its commits.
+    """
+    if last is None:
+        return None
+    if not clone.synchronous_replicas:
+        return replace(last, servers=(), followers=()) if last.servers else last
+    status, healthy = state.status, _healthy_instances(state, clone)
+    before = status.promotion_of(clone.name) or last
+    # A replica can acknowledge a commit before the result of its start is recorded.
+    started = (
+        node
+        for part in primitives_of(clone)
+        for node in status.nodes_with(part.name)
+        if _has_started(status.of(node, part.name))
+    )
+    servers = {*before.servers, last.node, *started}
+    # A node that joins under the name of a removed one has other data.
+    followers = {each.name for each in state.members if each.name in last.followers}
+    primary = (status.of(last.node, each.name) for each in primitives_of(clone))
+    if last.node in healthy and all(map(may_be_promoted, primary)):
+        # Only the agent of a running primary can tell which replicas are connected.
+        followers -= healthy
+        for node in healthy.difference(last.outdated, [last.node]):
+            score = promotion_score(clone, status.attributes_on(node))
+            if score is not None and score >= 0:
+                followers.add(node)
+    return replace(
+        last, servers=tuple(sorted(servers)), followers=tuple(sorted(followers))
+    )
+
+
+def _healthy_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:
+    parts = [each.name for each in primitives_of(clone)]
+    return {
+        each.name
+        for each in state.members
+        if each.state is MemberState.ONLINE
+        and all(_is_healthy(state.status.of(each.name, name)) for name in parts)
+    }
+
+
+def _is_healthy(history: NodeHistory | None) -> bool:
+    return (
+        history is not None
+        and _was_running(history)
+        and history.failure is None
+        and all(each.operation not in ("start", "stop") for each in history.pending)
+    )
+
+
+def _has_started(history: NodeHistory | None) -> bool:
+    return history is not None and (
+        _was_running(history)
+        or history.started is not None
+        or any(each.operation == "start" for each in history.pending)
+    )
+
+
+def _was_running(history: NodeHistory) -> bool:
+    """Tell whether the last one-off operation left the primitive running."""
+    last = history.last
+    return (
+        last is not None
+        and last.operation != "stop"
+        and last.outcome is Outcome.DONE
+        and last.code in _RUNNING
+    )

@@ -9,17 +9,18 @@ from dataclasses import replace
 
 from clusterd.model.agent import RELOAD
 from clusterd.model.at_most_once import STARTS
+from clusterd.model.data_loss import data_refusals
 from clusterd.model.history import Decision, HistoryEntry
 from clusterd.model.membership import MemberState
 from clusterd.model.names import history_name
 from clusterd.model.remote_placement import placement_refusal
+from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.state.activity import at_most_once
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import append_history, entry
-from clusterd.state.promotions import is_outdated
 from clusterd.state.protection import after_dispatch
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -105,8 +106,10 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
         return None
     if state.awaits_confirmation:
         return "the restore from a backup is not confirmed"
-    if operation.operation == "promote" and is_outdated(state, name, member.name):
-        return f"{member.name} is a former primary whose data may be outdated"
+    top = state.configuration.top_of(name)
+    if operation.operation == "promote" and isinstance(top, Clone):
+        for node, lack in data_refusals(state, top, [member.name]).items():
+            return f"{node} is {lack.reason}"
     conflict = at_most_once(state).conflict(operation.operation, name, member.name)
     return None if conflict is None else conflict.text
 

@@ -11,6 +11,7 @@ from clusterd.model.at_most_once import is_only_processes
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL, configured_on_fail
 from clusterd.model.configuration import Configuration
+from clusterd.model.data_loss import track_replicas
 from clusterd.model.exclusive import release_in_force
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import MemberState
@@ -37,15 +38,9 @@ def track_promotions(state: Replicated) -> Replicated:
     """Bring `Status.promotions` up to date with the results and the configuration."""
     if state.format < FORMAT_3:
         return state
-    found = (_updated(state, each) for each in _tracked(state.configuration))
+    clones = _tracked(state.configuration)
+    found = (track_replicas(state, each, _updated(state, each)) for each in clones)
     return _with_promotions(state, tuple(filter(None, found)))
-
-
-def is_outdated(state: Replicated, resource: ResourceName, node: NodeName) -> bool:
-    """Tell whether only an operator may promote the clone of `resource` on `node`."""
-    top = state.configuration.top_of(resource)
-    last = state.status.promotion_of(top.name) if top else None
-    return last is not None and node in last.outdated
 
 
 def accept_outdated(

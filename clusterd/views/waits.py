@@ -18,6 +18,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.operations import REJECTED
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import wants_promotion
+from clusterd.views.promotion import data_waits
 
 _HELPER_TEXTS = {
     Helper.PLANNER: "a plan from the scheduler process (planner) on {}",
@@ -42,6 +43,7 @@ def wait_documents(
     for member in state.members:
         found += _member_waits(state, member)
     found += _holder_waits(state, resources)
+    found += data_waits(state)
     return [*found, *_operation_waits(operations), *_rejected_plan(state)]
 
 

@@ -127,7 +127,7 @@ def unpin(
 @message_option
 @click.option(
     "--override", type=click.Choice(["outdated"]), multiple=True,
-    help="Promote a former primary, and lose the changes made on its successors.",
+    help="Promote an instance that may lack data, and lose the changes that it lacks.",
 )  # fmt: skip
 @change_command
 def move(

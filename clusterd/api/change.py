@@ -24,6 +24,7 @@ from clusterd.api.state_parts import scheduler_state
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.replicated import Replicated
+from clusterd.views.failover import replication_warnings
 from clusterd.wire.codec import to_data
 
 
@@ -74,13 +75,14 @@ async def commit_change(
     is_move = isinstance(change.commands[0], StartMove)
     if context.is_dry_run or is_move or PREVIEW.read(context.request.args):
         return await context.isolated(_preview_and_commit, change)
-    simulate_commands(state, change.commands)
+    change = _with_warnings(change, state, simulate_commands(state, change.commands))
     return await _commit(context, state, change, plan=None)
 
 
 async def _preview_and_commit(context: RequestContext, change: Change) -> ChangeAnswer:
     state, first = context.state(), change.commands[0]
     simulated = simulate_commands(state, (*change.commands, *change.expected))
+    change = _with_warnings(change, state, simulated)
     if isinstance(first, StartMove):
         plan = await _preview_move(context, first, simulated)
     else:
@@ -90,6 +92,11 @@ async def _preview_and_commit(context: RequestContext, change: Change) -> Change
         shown = _encode_state(context, simulated)
         return cast("ChangeAnswer", {**response, "state": shown})
     return response
+
+
+def _with_warnings(change: Change, before: Replicated, after: Replicated) -> Change:
+    warnings = (f"warning: {each}" for each in replication_warnings(before, after))
+    return replace(change, summary=(*change.summary, *warnings))
 
 
 async def _commit(

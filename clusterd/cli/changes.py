@@ -54,7 +54,7 @@ class DryRunResponse(ChangeDocument):
 _DISRUPTIVE_METHODS = frozenset(
     {"standby", "move", "ban", "pin", "restart", "attribute-set"}
 )
-"""On a terminal these are previewed, and confirmed if they interrupt a resource."""
+"""On a terminal these are previewed, and confirmed if they interrupt or warn."""
 _EMPTY_PREVIEW = OutlookDocument(steps=0, interruptions=[])
 
 
@@ -83,7 +83,8 @@ def run_change(
     if must_confirm:
         preview = _request_preview(session, method, args)
         _print_plan(session, preview)
-        if preview.get("foreseen", _EMPTY_PREVIEW)["interruptions"]:
+        warns = any(each.startswith("warning: ") for each in preview["summary"])
+        if warns or preview.get("foreseen", _EMPTY_PREVIEW)["interruptions"]:
             click.confirm("Proceed?", abort=True, err=True)
     response = cast("ChangeAnswer", session.change(method, args))
     if not session.is_data_output and not must_confirm:

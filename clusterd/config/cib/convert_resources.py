@@ -173,6 +173,7 @@ class _ResourceConverter:
             promoted_maximum_per_node=values.number(
                 "promoted-node-max", "master-node-max"
             ),
+            synchronous_replicas=values.number("synchronous-replicas") or None,
             meta=convert_meta(values),
             params=parts.params,
             rules=parts.rules,

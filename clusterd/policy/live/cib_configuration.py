@@ -273,6 +273,8 @@ def _promotion(clone: Clone) -> Iterator[Pair]:
         yield "promoted-max", str(clone.promoted_maximum)
     if clone.promoted_maximum_per_node is not None:
         yield "promoted-node-max", str(clone.promoted_maximum_per_node)
+    if clone.synchronous_replicas is not None:
+        yield "synchronous-replicas", str(clone.synchronous_replicas)
 
 
 def _anti_colocated_clones(configuration: Configuration) -> Iterator[ResourceName]:

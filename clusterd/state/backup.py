@@ -13,12 +13,15 @@ from clusterd.model.balancer_state import BalancerState
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import Member
 from clusterd.model.names import ResourceName
+from clusterd.model.promotion import score_names
+from clusterd.model.resource import Clone, names_within
 from clusterd.model.restore import FormerMember, RestoreRecord
 from clusterd.model.status import Hold, HoldKind, Status, constraint_holds
 from clusterd.model.user import User
 from clusterd.state.command import ConfirmRestore, Restore
 from clusterd.state.configuration import VERSIONS_KEPT, after_configuration_change
 from clusterd.state.files import keep_used_agents
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
@@ -232,12 +235,20 @@ def _has_resource(configuration: Configuration, hold: Hold) -> bool:
 def _restored_attributes(
     state: Replicated, saved: Replicated
 ) -> tuple[NodeAttribute, ...]:
-    """Never grant a ticket: another site may have been given it since the backup."""
+    """Merge the backup's attributes with those that describe the present.
+
+    A ticket is never granted: another site may have been given it since the backup.
+    From log format 4, current promotion scores and agents' attributes are kept.
+    """
     nodes = {*state.member_positions, *(e.name for e in saved.configuration.nodes)}
+    is_format_4 = state.format >= FORMAT_4
+    stale = set(replication_attributes(saved) if is_format_4 else ())
+    scores = _promotion_scores(state) if is_format_4 else set()
     added = (
         replace(each, value="standby") if each.kind is AttributeKind.TICKET else each
         for each in saved.status.attributes
         if not each.kind.is_per_node or each.node in nodes
+        if each not in stale
     )
     kept = (
         each
@@ -245,9 +256,42 @@ def _restored_attributes(
         if each.kind.ends_with_session
         or each.kind is AttributeKind.TICKET
         or (each.kind.is_per_node and saved.member(each.node) is None)
+        or (is_format_4 and _writer(each))
+        or each.name in scores
     )
     merged = {(e.node, e.name, e.kind.value): e for e in (*added, *kept)}
     return tuple(merged[key] for key in sorted(merged))
+
+
+def replication_attributes(saved: Replicated) -> list[NodeAttribute]:
+    """Return the promotion scores, and all else that promotable clones' agents wrote.
+
+    They say which instance had the latest data at the time of the backup, so restoring
+    them could promote a stale one.
+    """
+    scores = _promotion_scores(saved)
+    agents = {name for each in _promotable(saved) for name in names_within(each)}
+    return [
+        each
+        for each in saved.status.attributes
+        if each.kind in (AttributeKind.PERMANENT, AttributeKind.CLUSTER)
+        if each.name in scores or _writer(each) in agents
+    ]
+
+
+def _writer(attribute: NodeAttribute) -> str:
+    """Return the resource whose agent wrote the attribute; empty if a user did."""
+    word, _, resource = attribute.author.partition(" ")
+    return resource if word == "agent" else ""
+
+
+def _promotion_scores(state: Replicated) -> set[str]:
+    return {name for each in _promotable(state) for name in score_names(each)}
+
+
+def _promotable(state: Replicated) -> list[Clone]:
+    tops = state.configuration.resources
+    return [each for each in tops if isinstance(each, Clone) and each.promotable]
 
 
 def _restored_users(

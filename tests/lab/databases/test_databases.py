@@ -1,19 +1,32 @@
 """Each agent's database survives the loss of its primary, with the writes it must."""
 
+import json
+import re
+
 import pytest
 
+from scripts.lab.rack import wait_until
 from tests.lab.databases import site as faults
 from tests.lab.databases.kinds import ALLOW_WRITER, EXAMPLE, KINDS, PAGE
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import empty_site, running_site
 from tests.lab.howto.debian_cluster import form_cluster
-from tests.lab.howto.page import follow, section, shell
+from tests.lab.howto.page import TIMEOUT, follow, section, shell
 
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.databases,
     pytest.mark.usefixtures("systemd"),
 ]
+
+SLOW_LINK = """
+table inet slow {
+    chain input {
+        type filter hook input priority 0;
+        tcp sport 5432 limit rate over 20 kbytes/second drop
+    }
+}
+"""
 
 
 def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
@@ -22,9 +35,18 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         form_cluster(hosts)
         hosts.on_all(ALLOW_WRITER)
 
+        n1, n2, n3 = hosts.rack.hosts
+
         def moved():
             site.await_whole()
             assert (site.primary().name, site.result().lost) == ("n2", 0)
+
+        def replica_returns():
+            site.await_service()
+            assert (site.primary(), site.result().lost) == (n1, 0)
+            history = shell(site.entry(n1), "clusterctl history")
+            assert re.search(r"promote of \S+ failed on n3", history), history
+            site.boot(n2)
 
         def rejoined():
             site.await_whole()
@@ -41,12 +63,43 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             "copy-example": lambda: shell(hosts.hosts["n1"], f"cp {EXAMPLE} ."),
             "replicates": site.start_writing,
             "moved": moved,
-            "primary-fails": lambda: faults.power_cut(site),
+            "replica-lags": lambda: fall_behind(site, n3),
+            "primary-fails": lambda: fail_beside_a_lagging_replica(site, n2, n3),
+            "replica-returns": replica_returns,
             "rejoined": rejoined,
             "site-fails": site_fails,
         }
         follow(section(PAGE), hosts.hosts, hooks)
         remove_the_running_database(site)
+
+
+def fall_behind(site, replica):
+    """Let a replica keep streaming, but without the rows that are written from now."""
+    shell(site.entry(replica), f"echo '{SLOW_LINK}' | nft -f -")
+    filler = "CREATE TABLE filler AS SELECT generate_series(1, 200000)"
+    shell(site.entry(site.primary()), f"su - postgres -c \"psql -c '{filler}'\"")
+    site.await_service()
+
+
+def fail_beside_a_lagging_replica(site, primary, replica):
+    """Check that it is not promoted, although it has the only positive score."""
+    entry = site.entry(replica)
+
+    def score(node):
+        listed = shell(entry, f"clusterctl node attr list {node}")
+        return int(re.search(r"master-postgres\D*?(-?\d+)", listed)[1])
+
+    def is_held_back():
+        status = json.loads(shell(entry, "clusterctl status -o json || true"))
+        waits = status.get("waits", ())
+        return len(waits) == 1 and "--override outdated" in waits[0]["text"]
+
+    wait_until("a negative score in standby", lambda: score("n1") < 0, TIMEOUT, 1.0)
+    assert score(replica.name) > 0
+    primary.power_off()
+    shell(entry, "nft delete table inet slow")
+    wait_until("the wait for an override", is_held_back, TIMEOUT, 1.0)
+    assert site.primary() is None
 
 
 def remove_the_running_database(site):

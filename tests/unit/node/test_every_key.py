@@ -416,6 +416,9 @@ ELSEWHERE = {
     "unit/node/test_failure_recovery.py::test_final_start_failure": """
         properties.failure-retry
     """,
+    "unit/node/test_synchronous_replicas.py::test_as_many_servers_may_be_missing": """
+        clone.synchronous-replicas
+    """,
     "unit/node/test_virtual_watchdog.py::test_failover_relies": """
         properties.trust-vm-watchdog
     """,

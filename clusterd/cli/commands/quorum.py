@@ -49,8 +49,8 @@ def status(session: Session) -> int:
     document = session.status()
     found = document["quorum"]
     needed = found["expected"] // 2 + 1
-    spare = found["votes"] - needed
-    votes: QuorumStatusDocument = {**found, "needed": needed, "may_fail": max(spare, 0)}
+    spare = max(found["votes"] - needed, 0)
+    votes: QuorumStatusDocument = {**found, "needed": needed, "may_fail": spare}
     label = "quorum" if found["has"] else "NO QUORUM"
     rest = f": {spare} more may fail" if found["has"] else ""
     head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"

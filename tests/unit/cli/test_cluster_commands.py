@@ -287,6 +287,15 @@ def test_quorum_shows_node_without_vote(
     assert "none" in shown.stdout
 
 
+def test_quorum_shows_no_negative_margin_while_a_voter_returns(server, tmp_path):
+    view = replace(server.backend.live(), heartbeat_ages={})
+    server.on_loop(lambda: setattr(server.backend, "live", lambda: view))
+
+    (shown,) = console(server.path, tmp_path, "quorum")
+
+    assert "quorum 1/3, 2 needed: 0 more may fail" in shown.stdout
+
+
 def test_rolling_restart_with_a_node_restarts_only_there(server, tmp_path):
     before = server.backend.replicated.index
     command = "resource restart haproxy-clone --rolling --node n2"

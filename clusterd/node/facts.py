@@ -43,6 +43,8 @@ class Facts:
     """The members, this node included, that send heartbeats but get no log."""
     overdue: dict[NodeName, frozenset[Helper]]
     """The helper processes that each member, this node included, is waiting for."""
+    diverged: frozenset[NodeName] = frozenset()
+    """The peers that have committed a Raft log of their own."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -64,4 +66,5 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         reachable_within=settings.timing.loss,
         stalled=facts.stalled,
         overdue=facts.overdue,
+        diverged=facts.diverged,
     )

@@ -34,6 +34,7 @@ Severity = Literal["error", "warning"]
 ProblemKind = Literal[
     "no-quorum",
     "no-coordinator",
+    "split-brain",
     "stale-status",
     "restore-unconfirmed",
     "certificate",

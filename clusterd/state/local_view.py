@@ -4,7 +4,7 @@ The view is not replicated. It includes whether the node's lease, its right to r
 exclusive resources, is valid.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.model.attribute import AttributeChange
@@ -25,6 +25,23 @@ REMOVED_HINT = (
 def removed_text(node: NodeName) -> str:
     """Return the message with which a removed node reports its removal."""
     return f"this node ({node}) was removed from the cluster"
+
+
+DIVERGED_CAUSE = (
+    "a takeover or `cluster recover` relied on a fence agent or operator that wrongly"
+    " reported the other side as off, so resources may be running on both sides"
+)
+DIVERGED_HINT = (
+    "choose the side to keep; on each node of the other: clusterctl cluster leave"
+    " --override quorum; then on the kept side, for those still listed: clusterctl node"
+    " remove NAME"
+)
+
+
+def diverged_text(node: NodeName, peers: Iterable[NodeName]) -> str:
+    """Return the message with which a node reports a split brain."""
+    others = ", ".join(sorted(peers))
+    return f"split brain: the Raft log of {node} has diverged from that of {others}"
 
 
 UNKNOWN_CA = (
@@ -150,9 +167,13 @@ class LocalView:
     """The members, this node included, that send heartbeats but get no log or view."""
     overdue: Mapping[NodeName, frozenset[Helper]] = field(default_factory=dict)
     """The helper processes that each member, this node included, is waiting for."""
+    diverged: frozenset[NodeName] = frozenset()
+    """The peers that have committed a Raft log of their own."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""
+        if node in self.diverged:
+            return False
         limit = REMOTE.loss if node in self.remotes else self.reachable_within
         return node == self.node or self.heartbeat_ages.get(node, limit) < limit
 

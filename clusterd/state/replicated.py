@@ -13,6 +13,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import Fencing
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.lineage import Takeovers
 from clusterd.model.managed_file import ManagedFile
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -108,6 +109,8 @@ class Replicated:
     reloaded (format 3)."""
     excludes_format_3: bool = False
     """Set from format 4 on, to stop version 0.3.0 as `excludes_format_2` does 0.2.0."""
+    takeovers: Takeovers = ()
+    """The latest times that a node replaced the log without a quorum (format 4)."""
 
     @property
     def awaits_confirmation(self) -> bool:

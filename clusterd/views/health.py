@@ -98,7 +98,8 @@ def status_check(status: StatusDocument) -> HealthCheckDocument:
     more = f", and {len(others)} more" if others else ""
     text = f"{status['health']}: {first['text']}{more}"
     verdict: Verdict = "error" if status["health"] == "FAILED" else "warning"
-    return _document("status", verdict, text, "clusterctl status")
+    hint = first["next"] if first.get("kind") == "split-brain" else "clusterctl status"
+    return _document("status", verdict, text, hint)
 
 
 def removed_health_document(

@@ -39,6 +39,7 @@ class _NodeProblem:
 def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
     """Yield the problems of all members."""
     away = [each for each in state.members if each.state is not MemberState.ONLINE]
+    away = [each for each in away if each.name not in local.diverged]
     ended = {(e.target, e.session): e for e in state.fencings if not e.is_pending}
     stalled = local.stalled - {local.node} if local.has_quorum else frozenset()
     found = [_absence(each, state) for each in away if each.name not in stalled]

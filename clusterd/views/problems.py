@@ -18,7 +18,14 @@ from clusterd.state.documents import (
 )
 from clusterd.state.held_resources import leased_resources, unleased_resources
 from clusterd.state.hosts import hosts_of
-from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
+from clusterd.state.local_view import (
+    DIVERGED_CAUSE,
+    DIVERGED_HINT,
+    REMOVED_HINT,
+    LocalView,
+    diverged_text,
+    removed_text,
+)
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
@@ -108,7 +115,14 @@ def problems(
             for e in found
         ]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
+    found = [*_split_brain(local), *found]
     return sorted(found, key=lambda each: each["severity"] != "error")
+
+
+def _split_brain(local: LocalView) -> Iterator[ProblemDocument]:
+    if local.diverged:
+        text, cause = diverged_text(local.node, local.diverged), DIVERGED_CAUSE
+        yield problem("split-brain", "error", "membership", text, cause, DIVERGED_HINT)
 
 
 def _unconfirmed_restore(state: Replicated) -> Iterator[ProblemDocument]:

@@ -151,7 +151,7 @@ def _health(
     resources: list[ResourceDocument],
     found: list[ProblemDocument],
 ) -> Health:
-    if not local.has_majority:
+    if local.diverged or not local.has_majority:
         return "FAILED"
     if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"

@@ -43,6 +43,7 @@ from clusterd.model.user import Role
 from clusterd.state.command import Audit, Finalize
 from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
+from clusterd.state.local_view import DIVERGED_HINT, diverged_text
 from clusterd.state.membership import check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
@@ -118,12 +119,14 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
         raise waiting_error(live.waiting, may_abandon=True)
     state = _state_to_abandon(context)
     if "quorum" not in override and not live.removal:
+        if live.diverged:
+            raise not_safe(diverged_text(live.node, live.diverged), DIVERGED_HINT)
         if live.is_remote and not live.has_majority:
             hint = "to leave without notifying the cluster, use --override quorum"
             raise RequestRefusedError(replace(no_quorum(live).fault, hint=hint))
         context.require_quorum()
         require_quorum_after_leave(live)
-    is_alone = not live.has_majority
+    is_alone = not live.has_majority or bool(live.diverged)
     if "last-home" not in override and not is_alone:
         require_other_eligible_node(frozenset({live.node}), state)
     left = [each for each in state.full_members if each.name != live.node]

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from clusterd.model.helper import Helper
+from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 
@@ -100,6 +101,8 @@ class Renew:
     """From a remote member: no relay has confirmed its view for a loss timeout."""
     overdue: frozenset[Helper] = frozenset()
     """The helper processes that the sender is waiting for."""
+    lineage: Lineage | None = None
+    """From a full member, from log format 4 on."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -107,7 +110,7 @@ class RenewAck:
     """A voter's response to `Renew`, echoing `sent_at` and `sequence`.
 
     `granted` is false if the session is evicted or not yet known. The fields from
-    `voters` on are set only for a remote member.
+    `voters` to `view` are set only for a remote member.
     """
 
     sender: NodeName
@@ -127,6 +130,8 @@ class RenewAck:
     """The sender's applied log index."""
     view: int = 0
     """The index of the last view that it sent this member; 0 if it is not its relay."""
+    has_diverged: bool = False
+    """The requester's log has diverged from the sender's (`node.divergence`)."""
 
 
 LinkMessage: TypeAlias = Renew | RenewAck

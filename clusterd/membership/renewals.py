@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.helper import Helper
+from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
 
@@ -48,6 +49,7 @@ class Renewals:
         self.watchdog = 0.0
         self.watchdog_caveat: WatchdogCaveat | None = None
         self.saved: Saved | None = None
+        self.lineage: Lineage | None = None
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
         self.overdue: frozenset[Helper] = frozenset()
@@ -137,6 +139,7 @@ class Renewals:
             stalled=self.stalled,
             has_stale_view=self.has_stale_view,
             overdue=self.overdue,
+            lineage=self.lineage,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

@@ -6,6 +6,9 @@
 | leaving, unknown | yes                         | no                            |
 | removed          | no                          | no                            |
 
+A removed member that still runs a cluster of its own, a *rival*, keeps its streams, so
+that both sides can report the split brain. Only its heartbeats are delivered.
+
 What each kind of member may then ask is declared in `wire.peer_calls` for requests,
 and in `state.command_table` for proposals.
 
@@ -22,6 +25,7 @@ from dataclasses import dataclass
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.membership.standing import Standing
+from clusterd.model.lineage import Lineage
 from clusterd.model.names import NodeName
 from clusterd.raft.message import Message, MessageKind
 from clusterd.wire.frame import Frame
@@ -43,12 +47,18 @@ class Caller:
     node: NodeName
     instance: str
     raft_id: int
+    lineage: Lineage | None = None
 
 
 class Authorizer:
     """Applies the policy. `standing` classifies a node name with a Raft ID."""
 
-    def __init__(self, standing: Callable[[NodeName, int], Standing]) -> None:
+    def __init__(
+        self,
+        standing: Callable[[NodeName, int], Standing],
+        is_rival: Callable[[NodeName, Lineage | None], bool],
+    ) -> None:
+        self._is_rival = is_rival
         self._standing = standing
         self._learned: dict[tuple[NodeName, str], int] = {}
 
@@ -62,7 +72,8 @@ class Authorizer:
 
     def stream_refusal(self, caller: Caller) -> str:
         """Return why the caller may not send heartbeats or Raft messages, or ""."""
-        if self._standing_of(caller) is Standing.REMOVED:
+        is_removed = self._standing_of(caller) is Standing.REMOVED
+        if is_removed and not self._is_rival(caller.node, caller.lineage):
             return self._removal(caller)
         return ""
 
@@ -83,7 +94,9 @@ class Authorizer:
 
     def allows_heartbeat(self, sender: NodeName, message: Renew | RenewAck) -> bool:
         """Return whether a heartbeat or its acknowledgement may be delivered."""
-        return self._standing(sender, message.raft_id) is not Standing.REMOVED
+        if self._standing(sender, message.raft_id) is not Standing.REMOVED:
+            return True
+        return isinstance(message, Renew) and self._is_rival(sender, message.lineage)
 
     def allows_raft(self, sender: NodeName, message: Message) -> bool:
         """Return whether a Raft message may be delivered."""

@@ -223,7 +223,8 @@ class Dialer:
         raise _RedialNowError(self._address)
 
     async def _handshake(self, call: Call) -> None:
-        hello = Hello(node=self._local.node, instance=self._local.instance)
+        local = self._local
+        hello = Hello(node=local.node, instance=local.instance, lineage=local.lineage())
         await call.write(frame_to_bytes(hello))
         response = frame_from_bytes(await _read_bytes(call))
         if not isinstance(response, Welcome):

@@ -6,6 +6,7 @@ All streams share it. It also holds their timeout and the callbacks into the dae
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from clusterd.model.lineage import Lineage
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.channels import INSTANCE_KEY, RAFT_ID_KEY
@@ -36,6 +37,8 @@ class LocalNode:
     raft_id: int
     on_removed: Callable[[NodeName], None]
     """Called with the name of a peer which reports that this node was removed."""
+    lineage: Callable[[], Lineage | None] = lambda: None
+    """Returns the current lineage of this node's log."""
     slowest_heartbeat: float = 0.0
     """While the timing profile changes: the longest interval that a peer may use."""
 

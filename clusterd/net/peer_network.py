@@ -10,6 +10,7 @@ import grpc
 
 from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.membership.standing import Standing
+from clusterd.model.lineage import Lineage
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.addresses import format_address, links_of, split_address
@@ -46,7 +47,7 @@ class PeerNetwork:
 
     Only traffic that `net.authorization` allows reaches a callback. `standing`
     classifies a peer by name and Raft ID; `on_removed` gets a peer that reports our own
-    removal.
+    removal. `lineage` returns that of our log; `is_rival` judges a removed peer's.
     """
 
     def __init__(
@@ -66,6 +67,8 @@ class PeerNetwork:
         heartbeat: float = 0.25,
         instance: str | None = None,
         remotes: RemoteHandlers | None = None,
+        lineage: Callable[[], Lineage | None] = lambda: None,
+        is_rival: Callable[[NodeName, Lineage | None], bool] = lambda *_: False,
     ) -> None:
         self._local = LocalNode(
             node=name,
@@ -76,8 +79,9 @@ class PeerNetwork:
             log=log,
             raft_id=raft_id,
             on_removed=on_removed,
+            lineage=lineage,
         )
-        self._authorizer = Authorizer(standing)
+        self._authorizer = Authorizer(standing, is_rival)
         self._own_address = bind
         self._on_raft = on_raft
         self._on_link = on_link

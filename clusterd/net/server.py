@@ -298,7 +298,8 @@ class PeerServer:
         metadata = dict(context.invocation_metadata() or ())
         instance = hello.instance if hello else str(metadata.get(INSTANCE_KEY, ""))
         stated = str(metadata.get(RAFT_ID_KEY, ""))[:_RAFT_ID_DIGITS]
-        caller = Caller(node, instance, int(stated) if stated.isdecimal() else 0)
+        raft_id = int(stated) if stated.isdecimal() else 0
+        caller = Caller(node, instance, raft_id, hello.lineage if hello else None)
         if is_replication:
             refusal = self._authorizer.stream_refusal(caller)
         else:

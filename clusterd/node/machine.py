@@ -25,6 +25,7 @@ from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
 from clusterd.model.helper import Helper
+from clusterd.model.lineage import Lineage, have_forked
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -35,6 +36,7 @@ from clusterd.node.address_book import AddressBook
 from clusterd.node.catch_up import CatchUp
 from clusterd.node.codec import Codec
 from clusterd.node.dampening import Dampening
+from clusterd.node.divergence import DivergenceWatch, has_diverged
 from clusterd.node.effects import (
     CallFenceAgent,
     Connect,
@@ -112,6 +114,7 @@ from clusterd.state.command import (
     SetAttributes,
     single_commands,
 )
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 from clusterd.state.timing import takeover_timing
@@ -179,6 +182,7 @@ class NodeMachine:
         self._planner = PlannerWatch()
         self._fencing = FencingDriver(rng)
         self._takeover = TwoNodeTakeover(self._driver, rng)
+        self._divergence = DivergenceWatch()
         self._fence_agents: frozenset[AgentName] = frozenset()
         self._proposer = Proposer(
             PendingProposals(f"{settings.name}/{settings.instance}"),
@@ -245,6 +249,19 @@ class NodeMachine:
         """Whether this node's log has passed the check in `rollback_check`."""
         return self._driver.is_log_verified
 
+    @property
+    def lineage(self) -> Lineage | None:
+        """What this node tells its peers about its log; None before log format 4."""
+        if self.state.format < FORMAT_4:
+            return None
+        term = self._driver.term if self._live_leader(self._now) else 0
+        return Lineage(takeovers=self.state.takeovers, leader_term=term)
+
+    def is_rival(self, peer: NodeName, theirs: Lineage | None) -> bool:
+        """Tell whether a removed peer has a diverged log, and no successor."""
+        is_name_free = self.state.member(peer) is None
+        return is_name_free and has_diverged(self.state, peer, theirs)
+
     def saved_position_of(self, node: NodeName) -> Saved | None:
         """Return the furthest durable log position that a peer has reported."""
         return self._membership.peers.get(node).saved
@@ -272,6 +289,7 @@ class NodeMachine:
             term=self._driver.term,
             stalled=self._membership.stalled_members(now),
             overdue=self._membership.overdue_helpers(now),
+            diverged=self._divergence.peers(self.state, now),
         )
 
     @property
@@ -395,6 +413,10 @@ class NodeMachine:
                 self.state.is_remote(sender)
             ):
                 return []  # The transport should not have let it through.
+            case RaftReceived(message=message) if have_forked(
+                self.state.takeovers, message.takeovers
+            ):
+                return []  # It may arrive before the heartbeat that reports this.
             case RaftReceived(sender=sender, message=message):
                 # Drop messages with a false sender ID, and those addressed to a removed
                 # member that had this node's name.
@@ -520,6 +542,11 @@ class NodeMachine:
         )
 
     def _on_link_message(self, sender: NodeName, message: LinkMessage) -> list[Effect]:
+        intercepted = self._divergence.intercept(
+            sender, message, self.state, self.settings, self._now
+        )
+        if intercepted is not None:
+            return intercepted
         acks = link_effects(self._membership.receive(sender, message, self._now))
         if isinstance(message, RenewAck):
             # Those after the majority add nothing, once they have verified the log.
@@ -537,6 +564,7 @@ class NodeMachine:
             # A witness leads only briefly, when it alone has the newest entries.
             self._driver.transfer_leadership()
         self._membership.saved = self._driver.saved
+        self._membership.lineage = self.lineage
         if self._has_vote and self._live_leader(self._now) is not None:
             self._membership.remote_silence.note_listening(self._now)
         if self._driver.is_leader:
@@ -571,7 +599,10 @@ class NodeMachine:
     def _handle_client_request(self, request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
         command, correlation_id = request.command, request.correlation_id
-        if refused := check_quorum_after(command, self._context()):
+        refused = self._divergence.check_command(
+            command, self.state, self.settings.name, self._now
+        ) or check_quorum_after(command, self._context())
+        if refused:
             return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):
             at_once = self._dampening.submit(command, self.state, self._now)

@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from clusterd.membership.heartbeat import Saved
+from clusterd.model.lineage import with_takeover
 from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft
@@ -35,6 +36,7 @@ from clusterd.raft.reconfiguration import InvalidConfChangeError
 from clusterd.raft.replica import ProposalDroppedError
 from clusterd.safety.lease import Voters
 from clusterd.safety.timing import Timing
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 
 SLOW_WRITE_FRACTION = 0.5
@@ -367,6 +369,9 @@ class RaftDriver:
         """
         index = state.index
         term = self._raft.term + TERM_GAP
+        if state.format >= FORMAT_4:
+            takeovers = with_takeover(state.takeovers, self._settings.raft_id, term)
+            state = replace(state, takeovers=takeovers)
         hard_state = HardState(term=term, vote=0, commit=index)
         alone = ConfState(voters=(self._settings.raft_id,))
         data = self._state_machine.replace(state)
@@ -499,11 +504,14 @@ class RaftDriver:
     def _deliver(self, messages: tuple[Message, ...]) -> list[Effect]:
         """Step local messages; send the others if the recipient's name is known."""
         effects: list[Effect] = []
+        takeovers = self._state_machine.state.takeovers
         for message in messages:
             if message.to == self._settings.raft_id:
                 self._raft.step(message)
             elif (name := self._address_book.name(message.to)) is not None:
-                effects.append(SendRaft(to=name, message=message))
+                is_same = message.takeovers == takeovers
+                sent = message if is_same else replace(message, takeovers=takeovers)
+                effects.append(SendRaft(to=name, message=sent))
         return effects
 
     def _is_snapshot_due(self, ready: Ready) -> bool:

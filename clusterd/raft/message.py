@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
+from clusterd.model.lineage import Takeovers
 from clusterd.raft.entry import NOBODY, Entry, Snapshot
 
 TRANSFER_CONTEXT = b"CampaignTransfer"
@@ -92,3 +93,5 @@ class Message:
     reject_hint: int = 0
     context: bytes = b""
     responses: tuple["Message", ...] = ()
+    takeovers: Takeovers = ()
+    """Those of the sender's log. The caller sets and checks them; Raft does not."""

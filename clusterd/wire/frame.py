@@ -8,12 +8,15 @@ from dataclasses import asdict, dataclass
 from typing import TypeAlias, assert_never
 
 from clusterd.membership.heartbeat import Renew, RenewAck
+from clusterd.model.lineage import Lineage
 from clusterd.model.names import NodeName
 from clusterd.raft.message import Message
 from clusterd.wire.errors import DecodingError
 from clusterd.wire.heartbeat import (
     ack_from_wire,
     ack_to_wire,
+    lineage_from_wire,
+    lineage_to_wire,
     renew_from_wire,
     renew_to_wire,
 )
@@ -35,6 +38,7 @@ class Hello:
     instance: str
     protocol_min: int = PROTOCOL_MIN
     protocol_max: int = PROTOCOL_MAX
+    lineage: Lineage | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,7 +107,7 @@ def _to_wire(frame: Frame) -> peers_pb2.Frame:
         case Pong(stamp):
             return peers_pb2.Frame(pong=peers_pb2.Pong(stamp=stamp))
         case Hello():
-            return peers_pb2.Frame(hello=peers_pb2.Hello(**asdict(frame)))
+            return peers_pb2.Frame(hello=hello_to_wire(frame))
         case Welcome():
             return peers_pb2.Frame(welcome=peers_pb2.Welcome(**asdict(frame)))
         case _:
@@ -121,6 +125,17 @@ def frames_from_bytes(data: bytes) -> list[Frame]:
     return [_from_wire(wire), *map(_from_wire, wire.following)]
 
 
+def hello_to_wire(hello: Hello) -> peers_pb2.Hello:
+    """Encode the first frame of a stream."""
+    return peers_pb2.Hello(
+        node=hello.node,
+        instance=hello.instance,
+        protocol_min=hello.protocol_min,
+        protocol_max=hello.protocol_max,
+        lineage=lineage_to_wire(hello.lineage),
+    )
+
+
 def hello_from_wire(wire: peers_pb2.Hello) -> Hello:
     """Decode the first frame of a stream."""
     return Hello(
@@ -128,6 +143,7 @@ def hello_from_wire(wire: peers_pb2.Hello) -> Hello:
         instance=wire.instance,
         protocol_min=wire.protocol_min,
         protocol_max=wire.protocol_max,
+        lineage=lineage_from_wire(wire),
     )
 
 

@@ -7,8 +7,10 @@ from collections.abc import Sequence
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.helper import Helper
+from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
+from clusterd.wire.raft import takeovers_from_wire, takeovers_to_wire
 from clusterd.wire.v1 import peers_pb2
 
 _CAVEATS = {each.value: each for each in WatchdogCaveat}
@@ -37,6 +39,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         stalled=renew.stalled,
         has_stale_view=renew.has_stale_view,
         overdue=sorted(each.value for each in renew.overdue),
+        lineage=lineage_to_wire(renew.lineage),
     )
 
 
@@ -63,6 +66,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         stalled=tuple(map(NodeName, wire.stalled)),
         has_stale_view=wire.has_stale_view,
         overdue=_helpers_from_wire(wire.overdue),
+        lineage=lineage_from_wire(wire),
     )
 
 
@@ -80,6 +84,7 @@ def ack_to_wire(ack: RenewAck) -> peers_pb2.RenewAck:
         leader=ack.leader,
         applied=ack.applied,
         view=ack.view,
+        has_diverged=ack.has_diverged,
     )
 
 
@@ -98,7 +103,24 @@ def ack_from_wire(wire: peers_pb2.RenewAck) -> RenewAck:
         leader=wire.leader,
         applied=wire.applied,
         view=wire.view,
+        has_diverged=wire.has_diverged,
     )
+
+
+def lineage_to_wire(lineage: Lineage | None) -> peers_pb2.Lineage | None:
+    """Return a log's lineage as protobuf."""
+    if lineage is None:
+        return None
+    takeovers = takeovers_to_wire(lineage.takeovers)
+    return peers_pb2.Lineage(takeovers=takeovers, leader_term=lineage.leader_term)
+
+
+def lineage_from_wire(wire: peers_pb2.Renew | peers_pb2.Hello) -> Lineage | None:
+    """Return the lineage in a protobuf message, if it has one."""
+    if not wire.HasField("lineage"):
+        return None
+    takeovers = takeovers_from_wire(wire.lineage.takeovers)
+    return Lineage(takeovers=takeovers, leader_term=wire.lineage.leader_term)
 
 
 def _saved_to_wire(saved: Saved | None) -> peers_pb2.Saved | None:

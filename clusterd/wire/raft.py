@@ -4,12 +4,14 @@ The records have no version of their own: fields are only ever added, and both t
 stream (in Hello) and the log store are versioned.
 """
 
+from collections.abc import Iterable
 from dataclasses import asdict
 from typing import TypeVar
 
 from google.protobuf.message import DecodeError
 from google.protobuf.message import Message as Wire
 
+from clusterd.model.lineage import Takeover, Takeovers
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.message import Message, MessageKind
 from clusterd.wire.errors import DecodingError
@@ -57,7 +59,23 @@ def estimate_size(message: Message) -> int:
         state = message.snapshot.conf_state
         members = state.voters + state.learners + state.voters_outgoing
         snapshot = len(message.snapshot.data) + 64 + 20 * len(members)
-    return _MESSAGE_HEAD + entries + snapshot + len(message.context)
+    takeovers = 36 * len(message.takeovers)
+    return _MESSAGE_HEAD + entries + snapshot + len(message.context) + takeovers
+
+
+def takeovers_to_wire(takeovers: Takeovers) -> list[raft_pb2.Takeover]:
+    """Return the takeovers of a log as protobuf."""
+    return [
+        raft_pb2.Takeover(number=each.number, raft_id=each.raft_id, term=each.term)
+        for each in takeovers
+    ]
+
+
+def takeovers_from_wire(wire: Iterable[raft_pb2.Takeover]) -> Takeovers:
+    """Return the takeovers in a protobuf message."""
+    return tuple(
+        [Takeover(number=e.number, raft_id=e.raft_id, term=e.term) for e in wire]
+    )
 
 
 def message_to_wire(message: Message) -> raft_pb2.RaftMessage:
@@ -75,6 +93,8 @@ def message_to_wire(message: Message) -> raft_pb2.RaftMessage:
         reject_hint=message.reject_hint,
         context=message.context,
     )
+    if message.takeovers:
+        wire.takeovers.extend(takeovers_to_wire(message.takeovers))
     if message.entries:
         wire.entries.extend(map(_entry_to_wire, message.entries))
     if message.snapshot is not None:
@@ -102,6 +122,7 @@ def message_from_wire(wire: raft_pb2.RaftMessage) -> Message:
         reject=wire.reject,
         reject_hint=wire.reject_hint,
         context=wire.context,
+        takeovers=takeovers_from_wire(wire.takeovers),
     )
 
 

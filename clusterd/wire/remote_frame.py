@@ -13,7 +13,14 @@ from clusterd.model.names import NodeName
 from clusterd.node.remote.messages import ToRemote, ToVoter, View
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
-from clusterd.wire.frame import Hello, Ping, Pong, Welcome, hello_from_wire
+from clusterd.wire.frame import (
+    Hello,
+    Ping,
+    Pong,
+    Welcome,
+    hello_from_wire,
+    hello_to_wire,
+)
 from clusterd.wire.heartbeat import (
     ack_from_wire,
     ack_to_wire,
@@ -70,7 +77,7 @@ def remote_frame_to_bytes(frame: FromRemote) -> bytes:
         case Ping(stamp):
             wire = remotes_pb2.RemoteFrame(ping=peers_pb2.Ping(stamp=stamp))
         case Hello():
-            wire = remotes_pb2.RemoteFrame(hello=peers_pb2.Hello(**asdict(frame)))
+            wire = remotes_pb2.RemoteFrame(hello=hello_to_wire(frame))
         case Request() | Response():
             wire = _numbered_to_wire(frame)
         case _:

@@ -76,6 +76,18 @@ async def step_down(engine: Engine) -> None:
             await engine.wait_until(lambda state: state.coordinator != own)
 
 
+async def release_alone(engine: AnyEngine, author: str) -> None:
+    """Give up the resources of a node whose removal cannot be committed.
+
+    In a split brain it may still have a leader. It then drains first, because the end
+    of a lease does not stop every resource, and the leader would start them again.
+    """
+    facts = engine.machine.facts(boot_time())
+    if facts.diverged and facts.leader is not None:
+        await drain(engine, author)
+    await release_lease(engine)
+
+
 async def release_lease(engine: AnyEngine) -> None:
     """Release all exclusive resources and wait until the lease has ended.
 

@@ -31,7 +31,7 @@ from clusterd.daemon.membership.advertised_address import (
 )
 from clusterd.daemon.membership.base import Membership
 from clusterd.daemon.membership.full import FullMembership
-from clusterd.daemon.membership.leave import release_lease
+from clusterd.daemon.membership.leave import release_alone, release_lease
 from clusterd.daemon.membership.remote import RemoteMembership
 from clusterd.daemon.membership.startup import (
     Startup,
@@ -295,7 +295,8 @@ class Lifecycle:
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
         """Drain this node, remove it from the cluster and delete its local data.
 
-        With `is_alone` there is no quorum, so the removal is not committed.
+        With `is_alone` the removal is not committed: there is no quorum, or this
+        node's log has diverged from a peer's.
         """
         async with self.busy:
             if self.startup is not None:
@@ -305,7 +306,7 @@ class Lifecycle:
             engine = self.membership.engine
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
-                await release_lease(engine)
+                await release_alone(engine, author)
             else:
                 engine.is_leaving = True
                 try:

@@ -28,16 +28,18 @@ class Frame(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., renew: _Optional[_Union[Renew, _Mapping]] = ..., renew_ack: _Optional[_Union[RenewAck, _Mapping]] = ..., raft: _Optional[_Union[RaftBatch, _Mapping]] = ..., following: _Optional[_Iterable[_Union[Frame, _Mapping]]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("node", "instance", "protocol_min", "protocol_max")
+    __slots__ = ("node", "instance", "protocol_min", "protocol_max", "lineage")
     NODE_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_MIN_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_MAX_FIELD_NUMBER: _ClassVar[int]
+    LINEAGE_FIELD_NUMBER: _ClassVar[int]
     node: str
     instance: str
     protocol_min: int
     protocol_max: int
-    def __init__(self, node: _Optional[str] = ..., instance: _Optional[str] = ..., protocol_min: _Optional[int] = ..., protocol_max: _Optional[int] = ...) -> None: ...
+    lineage: Lineage
+    def __init__(self, node: _Optional[str] = ..., instance: _Optional[str] = ..., protocol_min: _Optional[int] = ..., protocol_max: _Optional[int] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
     __slots__ = ("node", "instance", "protocol")
@@ -62,7 +64,7 @@ class Pong(_message.Message):
     def __init__(self, stamp: _Optional[float] = ...) -> None: ...
 
 class Renew(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage")
     class HeardEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -90,6 +92,7 @@ class Renew(_message.Message):
     HAS_STALE_VIEW_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
     WATCHDOG_CAVEAT_FIELD_NUMBER: _ClassVar[int]
+    LINEAGE_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -110,7 +113,16 @@ class Renew(_message.Message):
     has_stale_view: bool
     overdue: _containers.RepeatedScalarFieldContainer[str]
     watchdog_caveat: str
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ...) -> None: ...
+    lineage: Lineage
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ...) -> None: ...
+
+class Lineage(_message.Message):
+    __slots__ = ("takeovers", "leader_term")
+    TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
+    LEADER_TERM_FIELD_NUMBER: _ClassVar[int]
+    takeovers: _containers.RepeatedCompositeFieldContainer[_raft_pb2.Takeover]
+    leader_term: int
+    def __init__(self, takeovers: _Optional[_Iterable[_Union[_raft_pb2.Takeover, _Mapping]]] = ..., leader_term: _Optional[int] = ...) -> None: ...
 
 class Saved(_message.Message):
     __slots__ = ("raft_id", "term", "vote", "last_term", "last_index")
@@ -139,7 +151,7 @@ class Refusal(_message.Message):
     def __init__(self, node: _Optional[str] = ..., session: _Optional[int] = ..., ack_age: _Optional[float] = ..., index: _Optional[int] = ...) -> None: ...
 
 class RenewAck(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "granted", "remembered", "raft_id", "voters", "leader", "applied", "view")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "granted", "remembered", "raft_id", "has_diverged", "voters", "leader", "applied", "view")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
@@ -147,6 +159,7 @@ class RenewAck(_message.Message):
     GRANTED_FIELD_NUMBER: _ClassVar[int]
     REMEMBERED_FIELD_NUMBER: _ClassVar[int]
     RAFT_ID_FIELD_NUMBER: _ClassVar[int]
+    HAS_DIVERGED_FIELD_NUMBER: _ClassVar[int]
     VOTERS_FIELD_NUMBER: _ClassVar[int]
     LEADER_FIELD_NUMBER: _ClassVar[int]
     APPLIED_FIELD_NUMBER: _ClassVar[int]
@@ -158,11 +171,12 @@ class RenewAck(_message.Message):
     granted: bool
     remembered: Saved
     raft_id: int
+    has_diverged: bool
     voters: _containers.RepeatedCompositeFieldContainer[VoterSet]
     leader: str
     applied: int
     view: int
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., granted: _Optional[bool] = ..., remembered: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., voters: _Optional[_Iterable[_Union[VoterSet, _Mapping]]] = ..., leader: _Optional[str] = ..., applied: _Optional[int] = ..., view: _Optional[int] = ...) -> None: ...
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., granted: _Optional[bool] = ..., remembered: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., has_diverged: _Optional[bool] = ..., voters: _Optional[_Iterable[_Union[VoterSet, _Mapping]]] = ..., leader: _Optional[str] = ..., applied: _Optional[int] = ..., view: _Optional[int] = ...) -> None: ...
 
 class VoterSet(_message.Message):
     __slots__ = ("raft_ids",)

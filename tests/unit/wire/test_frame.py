@@ -3,6 +3,7 @@
 import pytest
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck
+from clusterd.model.lineage import Lineage, Takeover
 from clusterd.model.names import NodeName
 from clusterd.raft.message import Message, MessageKind
 from clusterd.wire.errors import DecodingError
@@ -21,6 +22,8 @@ from clusterd.wire.frame import (
 )
 
 N1, N2 = NodeName("node1"), NodeName("node2")
+TAKEOVERS = (Takeover(number=7, raft_id=2, term=1003),)
+LINEAGE = Lineage(takeovers=TAKEOVERS, leader_term=1004)
 FRAMES: tuple[Frame, ...] = (
     Hello(node=N1, instance="a", protocol_min=1, protocol_max=4),
     Welcome(node=N2, instance="b", protocol=3),
@@ -42,10 +45,23 @@ FRAMES: tuple[Frame, ...] = (
     RenewAck(sender=N2, session=4, sequence=5, sent_at=6.5, granted=True),
     RaftBatch((Message(kind=MessageKind.APP, to=1), Message(kind=MessageKind.VOTE))),
 )
+WITH_LINEAGE: tuple[Frame, ...] = (
+    Hello(node=N1, instance="a", lineage=LINEAGE),
+    Renew(sender=N1, session=4, sequence=5, sent_at=6.5, boot="b", lineage=Lineage()),
+    RenewAck(
+        sender=N2, session=4, sequence=5, sent_at=6.5, granted=False, has_diverged=True
+    ),
+    RaftBatch((Message(kind=MessageKind.APP, takeovers=TAKEOVERS),)),
+)
 
 
 @pytest.mark.parametrize("frame", FRAMES, ids=lambda each: type(each).__name__)
 def test_every_frame_round_trips(frame: Frame) -> None:
+    assert frame_from_bytes(frame_to_bytes(frame)) == frame
+
+
+@pytest.mark.parametrize("frame", WITH_LINEAGE, ids=lambda each: type(each).__name__)
+def test_lineage_round_trips(frame: Frame) -> None:
     assert frame_from_bytes(frame_to_bytes(frame)) == frame
 
 

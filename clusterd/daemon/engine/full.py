@@ -99,6 +99,8 @@ class Engine(BaseEngine[NodeMachine]):
             wall=wall_time,
             heartbeat=timing.heartbeat,
             instance=instance,
+            lineage=lambda: machine.lineage,
+            is_rival=machine.is_rival,
             remotes=RemoteHandlers(
                 standing=self._remote_standing,
                 on_message=self._on_remote,

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.result import ExitCode
 from clusterd.sim.rng import SeededRandom
 
 ADDRESS = "ocf:clusterd:VIP"
@@ -41,12 +42,31 @@ class Behavior(Enum):
     """Stop never returns and has no effect."""
     STUCK = "failing to demote and stop"
     """Neither has an effect."""
+    DEGRADED = "degraded, also after its stop"
+    """Stop has no effect, and exits with 190."""
+    LEAKING = "leaving it behind in stop"
+    """Stop reports success without an effect. Only for what inspection can see."""
+    CRASHED = "crashed"
+    """Monitor exits with 9; demote and stop fail and have no effect."""
+    UNKILLABLE = "crashed and outlives SIGKILL"
     LYING = "lying"
     """Start and monitor report success without an effect.
 
-    An agent that falsely reports "stopped" or "unpromoted" is not simulated, because
+    A monitor that falsely reports "stopped" or "unpromoted" is not simulated, because
     clusterd must trust that.
     """
+
+
+_CRASHED = {"monitor": ExitCode.PROMOTED_FAILED.value, "demote": 1, "stop": 1}
+_WITHOUT_EFFECT = {
+    Behavior.STOP_FAILING: {"stop": 1},
+    Behavior.STUCK: {"demote": 1, "stop": 1},
+    Behavior.DEGRADED: {"stop": ExitCode.DEGRADED.value},
+    Behavior.LEAKING: {"stop": 0},
+    Behavior.CRASHED: _CRASHED,
+    Behavior.UNKILLABLE: _CRASHED,
+}
+"""The actions that do nothing, with their exit codes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,12 +74,12 @@ class Script:
     """The planned course of one agent run, in seconds from its start.
 
     `effect_at` is when the action takes effect, or None if it has none. `ends_at` is
-    None if the agent hangs. With `fails`, it exits with an error.
+    None if the agent hangs. A `status` other than 0 is its exit code in any case.
     """
 
     effect_at: float | None
     ends_at: float | None
-    fails: bool = False
+    status: int = 0
     lies: bool = False
     """The agent reports success although the resource is not running."""
 
@@ -83,6 +103,10 @@ class Agents:
         else:
             self._behaviors[node, name] = behavior
 
+    def is_unkillable(self, node: NodeName, name: ResourceName) -> bool:
+        """Return whether the resource's process outlives SIGKILL."""
+        return self._behaviors.get((node, name)) is Behavior.UNKILLABLE
+
     def script(
         self, node: NodeName, name: ResourceName, action: str, timeout: float
     ) -> Script:
@@ -96,10 +120,8 @@ class Agents:
         effect_at = took * self._rng.between(0.2, 1.0)
         if behavior is Behavior.HANGING:
             return Script(effect_at=effect_at, ends_at=None)
-        if behavior is Behavior.STOP_FAILING and action == "stop":
-            return Script(effect_at=None, ends_at=took, fails=True)
-        if behavior is Behavior.STUCK and action in ("demote", "stop"):
-            return Script(effect_at=None, ends_at=took, fails=True)
+        if (status := _WITHOUT_EFFECT.get(behavior, {}).get(action)) is not None:
+            return Script(effect_at=None, ends_at=took, status=status)
         if behavior is Behavior.STOP_HANGING and action == "stop":
             return Script(effect_at=None, ends_at=None)
         if behavior is Behavior.LYING and action in ("start", "monitor"):
@@ -108,5 +130,5 @@ class Agents:
             # A failed start may well have brought it up.
             leaves = action == "start" and self._rng.chance(0.3)
             done = effect_at if leaves else None
-            return Script(effect_at=done, ends_at=took, fails=True)
+            return Script(effect_at=done, ends_at=took, status=1)
         return Script(effect_at=effect_at, ends_at=took)

@@ -3,9 +3,10 @@
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.sim.agents import Agents, Behavior
+from clusterd.sim.agents import Agents, Behavior, Kind
 from clusterd.sim.clocks import WALL_EPOCH
 from clusterd.sim.computer import Computer
 from clusterd.sim.fault import Fault
@@ -95,6 +96,27 @@ class ChangeFaults:
         else:
             self._hold(HoldKind.STANDBY, node, lasts)
         text = f"the resources of {node} are to move, but fail to demote and stop"
+        return Fault(text=text, heal=self._heal, at_least=lasts)
+
+    def fake_stops(self, agents: Agents, network: Network) -> Fault:
+        """Let stops do nothing but exit with 0 or 190, in a standby or a partition."""
+        node, scenario = self._victim.name, self._scenario
+        behavior = self._rng.pick((Behavior.LEAKING, Behavior.DEGRADED))
+        # Nothing checks a route, or a resource without a lease.
+        is_checked = scenario.policy is not NoQuorumPolicy.FREEZE
+        for name in scenario.apps:
+            is_seen = is_checked and scenario.kinds[name] is not Kind.ROUTE
+            if is_seen or behavior is Behavior.DEGRADED:
+                agents.set_behavior(node, name, behavior)
+                self._undo.append(
+                    partial(agents.set_behavior, node, name, Behavior.NORMAL)
+                )
+        lasts = BLOCKED_FOR + 4 * scenario.timing.loss
+        if self._rng.chance(0.3):
+            self._cut(network, lasts)
+        else:
+            self._hold(HoldKind.STANDBY, node, lasts)
+        text = f"the apps of {node} are to move, but their agents are {behavior.value}"
         return Fault(text=text, heal=self._heal, at_least=lasts)
 
     def _hold(self, kind: HoldKind, node: NodeName | None, seconds: float) -> None:

@@ -179,6 +179,7 @@ class Computer:
         self.extra_plan_time = 0.0
         self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
+        self._end_survivor_exemption: Heal | None = None
 
     @property
     def observer(self) -> Observer:
@@ -247,6 +248,8 @@ class Computer:
             on_failed_stop=self._on_failed_stop,
             log=self.log,
             on_agent=self._on_agent,
+            refuses_promotion=partial(env.refuses_promotion, self.name),
+            on_survivor=self._on_survivor,
         )
         self.proxy = Proxy(host)
         watchdog = Watchdog(
@@ -410,6 +413,13 @@ class Computer:
         """Make a resource on this machine die."""
         if self.runner is not None:
             self.runner.vanish(name)
+
+    def end_survivor(self, name: ResourceName) -> None:
+        """Let a process that has outlived the guard's SIGKILL exit."""
+        end, self._end_survivor_exemption = self._end_survivor_exemption, None
+        if end is not None:
+            self.kill_service(name)
+            end()
 
     # Inputs.
 
@@ -595,6 +605,10 @@ class Computer:
     def _end_with_lease(self, name: ResourceName) -> None:
         self.observer.ending(self.name, name)
         self.kill_service(name)
+
+    def _on_survivor(self) -> None:
+        if self._end_survivor_exemption is None:
+            self._end_survivor_exemption = self.exempt_guard()
 
     def _on_failed_stop(self, name: ResourceName) -> None:
         host = self.host

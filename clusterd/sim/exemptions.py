@@ -2,12 +2,14 @@
 
 In these cases a resource may be active on two nodes at once.
 
-Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
+Three cases of "What is not covered" in docs/explanation/leases.md are simulated:
 
 The guard is frozen, or dead together with its daemon. This exempts class `process`, and
 class `stop` on a node without a watchdog, until the guard has had time to catch up. A
 paused machine without a packet filter also keeps its addresses, and a paused virtual
 machine has no watchdog.
+
+A process outlives the SIGKILL at the end of a lease. This exempts the same classes.
 
 A stop fails on a node without a watchdog. This exempts that one activation of a
 resource of class `stop`, if the node was released by time and not by its own report.

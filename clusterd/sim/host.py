@@ -36,6 +36,12 @@ class Host:
     """Add a line to the trace."""
     on_agent: Callable[[RunAgent], None] = lambda _: None
     """Called just before an agent of the runner acts, or a monitor looks."""
+    refuses_promotion: Callable[[RunAgent], bool] = lambda _: False
+    """Whether the agent finds that another instance has more data."""
+    on_survivor: Callable[[], None] = lambda: None
+    """Called when a process outlives the SIGKILL at the end of a lease."""
+    unknown: set[int] = field(default_factory=set)
+    """The activations whose process the node did not start, and cannot find."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
     kernel: Freezer = field(default_factory=Freezer)
     """Frozen while the whole machine is paused, and killed with its power."""
@@ -57,5 +63,17 @@ class Host:
         return self.truth.is_active(name, self.node)
 
     def has_process(self, name: ResourceName) -> bool:
+        """Return whether a resource has a known process here, which is all of it."""
+        activation = self.truth.activation(name, self.node)
+        is_known = bool(activation) and activation not in self.unknown
+        return is_known and self.kind_of(name) is Kind.PROCESS
+
+    def is_killable(self, name: ResourceName) -> bool:
         """Return whether a resource is active here and SIGKILL would end it."""
-        return self.kind_of(name) is Kind.PROCESS and self.is_active(name)
+        return self.has_process(name) and not self.agents.is_unkillable(self.node, name)
+
+    def leftovers(self, name: ResourceName) -> tuple[str, ...]:
+        """Return what the check after a stop sees of a resource."""
+        kind = self.kind_of(name)
+        is_mounted = kind is Kind.MOUNT and self.is_active(name)
+        return (kind.value,) if is_mounted or self.has_process(name) else ()

@@ -12,6 +12,7 @@ from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_planning as planning
 from clusterd.sim import mutants_raft as raft
 from clusterd.sim import mutants_recovery as recovery
+from clusterd.sim import mutants_release as release
 from clusterd.sim import mutants_remote as remote
 from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskBehavior
@@ -113,6 +114,14 @@ def _in_attribute_stream(build: NodeFactory) -> Product:
     return Product(build=build, theme=Theme.LEASES, needs_attribute_stream=True)
 
 
+def _in_database(build: NodeFactory, focus: Focus) -> Product:
+    """Return a mutant that one kind of fault of a promotable clone shows."""
+    product = _in_focus(Product(build=build), focus, Theme.SERVICES)
+    is_plain = product.needs
+    assert is_plain is not None, "`_in_focus` sets it"
+    return replace(product, needs=lambda e: e.has_database and is_plain(e))
+
+
 _WAITS_FOR_EVER = Product(detector=recovery.WaitsForEver)
 
 MUTANTS: Final = {
@@ -164,6 +173,26 @@ MUTANTS: Final = {
     ),
     "guard-ignores-maintenance": _in_guard(
         GuardBuild(enforcer=guard.IgnoresMaintenance)
+    ),
+    # Stops, kills and promotions.
+    "accepts-degraded-stop": _in_focus(
+        Product(build=release.AcceptsDegradedStop), Focus.FALSE_STOP
+    ),
+    "trusts-stop-action": _in_focus(
+        Product(build=release.TrustsStopAction), Focus.FALSE_STOP
+    ),
+    "trusts-sigkill": _in_database(release.TrustsSigkill, Focus.CRASHED_PRIMARY),
+    "keeps-class-process": _in_database(
+        release.KeepsClassProcess, Focus.RESTARTED_PRIMARY
+    ),
+    "promotes-former-primary": _in_database(
+        release.PromotesFormerPrimary, Focus.LOST_SUCCESSOR
+    ),
+    "promotes-best-running-replica": _in_database(
+        release.PromotesBestRunningReplica, Focus.LAGGING_REPLICA
+    ),
+    "lists-no-waits": _in_focus(
+        Product(describe=release.without_waits), Focus.BLOCKED_MOVE
     ),
     # The log.
     "votes-blindly": _in_log(raft.VotesBlindly),

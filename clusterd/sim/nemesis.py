@@ -9,6 +9,7 @@ from clusterd.sim.agents import Agents, Behavior
 from clusterd.sim.change_faults import ChangeFaults
 from clusterd.sim.computer import Computer
 from clusterd.sim.daemon import Daemon
+from clusterd.sim.database_faults import DatabaseFaults
 from clusterd.sim.election_faults import LeaderFaults, restart, restart_often
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.fault import Fault
@@ -26,12 +27,14 @@ from clusterd.sim.network import Conditions, Network, between
 from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.partition_faults import PartitionFaults
 from clusterd.sim.promotable_clone import DB
+from clusterd.sim.replication import Replication
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import HAPROXY_CALLS, VIP, Focus, Scenario, Theme
 from clusterd.sim.stall_faults import StalledMember
 from clusterd.sim.timing_changes import cut_during_change
 from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
+from clusterd.state.formats import FORMAT
 
 COMBINATION_SHARE = 0.35
 """The fraction of faults drawn from `_COMBINATIONS`, in the seeds that have them."""
@@ -42,8 +45,18 @@ _COMBINATIONS = (
     (2, Focus.HUNG_PLANNER),
     (1, Focus.HUNG_RUNNER),
     (2, Focus.HUNG_GUARD),
+    (4, Focus.FALSE_STOP),
 )
-_BAD_BEHAVIORS = [e for e in Behavior if e not in (Behavior.NORMAL, Behavior.STUCK)]
+_DATABASE_COMBINATIONS = ((10, Focus.CRASHED_PRIMARY), (5, Focus.LOST_SUCCESSOR))
+"""Only in the newest log format: format 3 takes SIGKILL for proof."""
+_BAD_BEHAVIORS = [
+    Behavior.SLOW,
+    Behavior.FAILING,
+    Behavior.HANGING,
+    Behavior.STOP_FAILING,
+    Behavior.STOP_HANGING,
+    Behavior.LYING,
+]
 _BAD_CALLS = [Behavior.SLOW, Behavior.FAILING, Behavior.HANGING]
 
 
@@ -58,6 +71,7 @@ class Targets:
     trace: Trace
     replacement: NodeReplacement
     workload: Workload
+    replication: Replication
 
 
 class Nemesis:
@@ -127,7 +141,7 @@ class Nemesis:
         combinations = SeededRandom(self._scenario.seed, f"combination-{number}")
         if self._scenario.has_combinations and combinations.chance(COMBINATION_SHARE):
             is_log = self._scenario.theme is Theme.LOG
-            focus = combinations.weighted(_COMBINATIONS)
+            focus = combinations.weighted(self._combinations())
             fault = self._focused(Focus.STALLED_LOG if is_log else focus)
         else:
             fault = self._draw()
@@ -138,6 +152,14 @@ class Nemesis:
         length = shortest * (longest / shortest) ** self._rng.between(0.0, 1.0)
         length = max(length, fault.at_least)
         self._targets.loop.after(length, lambda: self._expire(number))
+
+    def _combinations(self) -> list[tuple[int, Focus]]:
+        scenario, found = self._scenario, list(_COMBINATIONS)
+        if scenario.has_database and scenario.format == FORMAT:
+            found += _DATABASE_COMBINATIONS
+        if scenario.is_synchronous:
+            found.append((15, Focus.LAGGING_REPLICA))
+        return found
 
     def _expire(self, number: int) -> None:
         if number in self._open and self._open[number].lasts():
@@ -157,6 +179,7 @@ class Nemesis:
 
     def _focused(self, focus: Focus) -> Fault:
         targets, scenario = self._targets, self._scenario
+        database = DatabaseFaults(scenario, targets.computers, self._rng)
         direct: dict[Focus, Callable[[], Fault]] = {
             Focus.TIMING_CHANGE: self._cut_during_change,
             Focus.REMOTE_IN_MINORITY: self._strand_remotes,
@@ -166,6 +189,13 @@ class Nemesis:
             Focus.HUNG_PLANNER: lambda: hang_planner(self._full_victim()),
             Focus.HUNG_RUNNER: lambda: hang_runner(self._victim()),
             Focus.HUNG_GUARD: lambda: hang_guard(self._victim(), scenario.watchdog),
+            Focus.FALSE_STOP: self._fake_stops,
+            Focus.CRASHED_PRIMARY: lambda: database.crash_primary(targets.agents),
+            Focus.RESTARTED_PRIMARY: lambda: database.restart_by_hand(targets.agents),
+            Focus.LOST_SUCCESSOR: database.lose_successor,
+            Focus.LAGGING_REPLICA: lambda: database.lose_current_copies(
+                targets.replication, targets.workload
+            ),
         }
         if focus in direct:
             return direct[focus]()
@@ -518,6 +548,10 @@ class Nemesis:
     def _block_in_move(self) -> Fault:
         name = promoted_role(DB) if self._scenario.has_database else VIP
         return self._change_faults(name).block_in_move(self._targets.agents)
+
+    def _fake_stops(self) -> Fault:
+        faults = self._change_faults(self._rng.pick(self._scenario.apps))
+        return faults.fake_stops(self._targets.agents, self._targets.network)
 
     def _change_faults(self, name: ResourceName) -> ChangeFaults:
         """Return the faults of a node that runs `name`, or of any if none does."""

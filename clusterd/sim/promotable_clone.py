@@ -13,7 +13,7 @@ MONITORS = (2.0, 5.0, 10.0)
 """Monitor intervals in seconds for the `fast` timing profile."""
 
 
-def draw_database(rng: SeededRandom, pace: float) -> Clone:
+def draw_database(rng: SeededRandom, pace: float, *, is_synchronous: bool) -> Clone:
     """Return a promotable clone, with or without notifications."""
     limits = {"start": 4.0, "stop": 4.0, "promote": 3.0, "demote": 3.0, "notify": 2.0}
     every = round(rng.pick(MONITORS) * pace)
@@ -31,7 +31,13 @@ def draw_database(rng: SeededRandom, pace: float) -> Clone:
             ),
         ),
     )
-    return Clone(name=DBS, child=child, promotable=True, notify=rng.chance(0.5))
+    return Clone(
+        name=DBS,
+        child=child,
+        promotable=True,
+        notify=rng.chance(0.5) or is_synchronous,
+        synchronous_replicas=1 if is_synchronous else None,
+    )
 
 
 def promotion_preferences(

@@ -42,14 +42,17 @@ from clusterd.sim.nemesis import Nemesis, Targets
 from clusterd.sim.network import Network
 from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.power_switch import PowerSwitch
+from clusterd.sim.promotion_checker import FormerPrimaries
+from clusterd.sim.replication import Replication
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import DRAIN_TIMEOUTS, STOP_TIMEOUTS, Focus, Scenario, Theme
-from clusterd.sim.status_checker import StatusChecker
+from clusterd.sim.status_checker import Describe, StatusChecker
 from clusterd.sim.timing_changes import TimingChanges, incomplete_changes
 from clusterd.sim.trace import Trace
 from clusterd.sim.vote_changes import VoteChanges
 from clusterd.sim.workload import Workload
 from clusterd.state.replicated import Replicated
+from clusterd.views.status import status_document
 
 POLL_INTERVAL = 1.0
 """Seconds between two convergence checks."""
@@ -107,6 +110,8 @@ class Product:
     build_remote: type[RemoteMachine] = RemoteMachine
     needs_remotes: bool = False
     needs_balancer: bool = False
+    describe: Describe = status_document
+    """Builds the status document."""
     needs_attribute_stream: bool = False
 
 
@@ -164,7 +169,12 @@ class Run:
             scenario, self._loop, self._workload, self._full_members
         )
         evictions.loss_timeout = self._timing_changes.loss_timeout
+        self._replication = Replication(
+            self._loop, self._truth, self._workload, scenario.pace
+        )
+        self._former_primaries = FormerPrimaries()
         targets = Targets(
+            replication=self._replication,
             replacement=self._replacement,
             workload=self._workload,
             loop=self._loop,
@@ -181,6 +191,7 @@ class Run:
             self._computers,
             self._nemesis.calm_since,
         )
+        self._status.describe = product.describe
         self._stream = AttributeStream(
             scenario, self._loop, self._workload, self._full_members
         )
@@ -221,6 +232,8 @@ class Run:
         self._status.committed(state)
         self._stream.committed(state)
         self._fenced.committed(state)
+        self._replication.committed(state)
+        self._former_primaries.committed(state)
 
     def _simulate(self) -> None:
         self._log(f"seed {self._scenario.seed}: {_describe(self._scenario)}")
@@ -228,6 +241,8 @@ class Run:
         self._workload.begin()
         self._nemesis.begin()
         self._status.begin()
+        if self._scenario.is_synchronous:
+            self._replication.begin()
         if self._scenario.has_balancer:
             HeldStopChecker(self._scenario, self._loop, self._full_members).check()
         self._vote_changes.begin()
@@ -310,6 +325,7 @@ class Run:
             is_virtual=scenario.is_virtual,
             observer=self._checkers,
             on_answer=self._workload.answered,
+            refuses_promotion=self._replication.refuses_promotion,
         )
         self._machines_made += 1
         computer = Computer(
@@ -405,6 +421,7 @@ def _describe(scenario: Scenario) -> str:
         f"{' (virtual)' * scenario.is_virtual},"
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
+        f"{', synchronous replication' * scenario.is_synchronous}"
         f"{', a load balancer' if scenario.has_balancer else ''}"
         + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )

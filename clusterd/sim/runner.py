@@ -26,6 +26,7 @@ FORK = 0.001
 EXIT_NOTICE_DELAY = 0.003
 """Seconds from a resource's death to its report."""
 KILLED = 9
+LEFTOVER_REASON = "ocf-exit-reason:the stop has left something behind"
 _RUNNING = (ExitCode.SUCCESS.value, ExitCode.PROMOTED.value)
 _EVIDENCE = {
     Kind.ADDRESS: Release.KERNEL,
@@ -93,7 +94,7 @@ class Runner:
             self.host.records.before_run(request)
         if request.forced:
             self.kill_agents(name)
-            if self.host.has_process(name):
+            if self.host.is_killable(name):
                 self.vanish(name)
         run = Run(request=request, begun=self.host.loop.now + FORK)
         self.runs[request.run] = run
@@ -150,7 +151,7 @@ class Runner:
         host, request = self.host, run.request
         name = history_name(request.instance)
         script = host.agents.script(host.node, name, request.action, request.timeout)
-        status = [1 if script.fails else 0]
+        status = [script.status]
 
         def act() -> None:
             if run.result is None and self._is_mine(run) and not run.is_dead:
@@ -195,7 +196,7 @@ class Runner:
         elif request.action == "stop":
             host.truth.vanish(name, host.node)
         elif request.action == "promote":
-            if not host.truth.is_active(name, host.node):
+            if not host.is_active(name) or host.refuses_promotion(request):
                 return 1
             host.truth.appear(promoted_role(name), host.node)
         elif request.action == "demote":
@@ -216,7 +217,8 @@ class Runner:
         """Return the evidence for a resource that its agent reports as running."""
         kind = self.host.kind_of(name)
         is_unheld = kind is Kind.ADDRESS and not self.guard.holds(name)
-        if is_unheld or not self.host.is_active(name):
+        is_unknown = kind is Kind.PROCESS and not self.host.has_process(name)
+        if is_unheld or is_unknown or not self.host.is_active(name):
             return Release.STOP
         return _EVIDENCE[kind]
 
@@ -243,10 +245,16 @@ class Runner:
             return
         request, real = run.request, host.loop.now
         name = history_name(request.instance)
-        is_inspected = request.inspect and status in _RUNNING
+        is_lowered = request.recheck and not host.has_process(name)
+        is_inspected = (request.inspect or is_lowered) and status in _RUNNING
+        is_checked = request.leased and request.action == "stop"
+        leftovers = host.leftovers(name) if is_checked else None
+        is_false = bool(leftovers) and status == 0
         run.result = AgentExited(
             run=run.request.run,
-            status=status,
+            status=1 if is_false else status,
+            stderr=LEFTOVER_REASON if is_false else "",
+            leftovers=leftovers,
             signal=signal,
             timed_out=timed_out,
             too_late=too_late,

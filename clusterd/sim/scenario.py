@@ -88,6 +88,11 @@ class Focus(Enum):
     HUNG_RUNNER = "hung runner"
     HUNG_GUARD = "hung guard"
     PAUSED_HOLDER = "paused holder"
+    FALSE_STOP = "false stop"
+    CRASHED_PRIMARY = "crashed primary"
+    RESTARTED_PRIMARY = "primary restarted by hand"
+    LAGGING_REPLICA = "lagging replica"
+    LOST_SUCCESSOR = "lost successor"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
@@ -185,6 +190,8 @@ class Scenario:
     """Whether there is a fence device."""
     has_database: bool = False
     """Whether there is a promotable clone."""
+    is_synchronous: bool = False
+    """Whether that clone has commits to lose, and `synchronous-replicas`."""
     has_balancer: bool = False
     """Whether there is a declared load balancer, until an operator deletes it."""
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
@@ -355,7 +362,9 @@ def _draw_format(rng: SeededRandom) -> int:
     """Return the log format at the start; an older one stands for an upgrade."""
     if rng.chance(0.15):
         return FORMAT_1
-    return FORMAT_2 if rng.chance(0.1) else FORMAT
+    if rng.chance(0.1):
+        return FORMAT_2
+    return FORMAT_3 if rng.chance(0.06) else FORMAT
 
 
 def _with_drift(timing: Timing) -> Timing:
@@ -401,7 +410,9 @@ def configuration(
         if rng.chance(0.5):
             constraints.append(_colocation(then, first, INFINITY))
     if scenario.has_database:
-        resources.append(draw_database(rng, pace))
+        resources.append(
+            draw_database(rng, pace, is_synchronous=scenario.is_synchronous)
+        )
         constraints.extend(promotion_preferences(scenario.members, rng))
         if rng.chance(0.5):
             constraints.extend(with_promoted(scenario.apps[0]))

@@ -9,10 +9,18 @@ from dataclasses import replace
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.run import Product, RunResult, run_scenario
-from clusterd.sim.scenario import Scenario, draw
+from clusterd.sim.scenario import Focus, Scenario, draw
+from clusterd.state.formats import FORMAT
 
 STREAM_SHARE = 0.15
 """The fraction of seeds with a stream of attribute updates."""
+DATABASE_FOCUS_SHARE = 0.3
+"""The fraction of seeds with a database in which it has all the faults."""
+_DATABASE_FOCUSES = (
+    Focus.CRASHED_PRIMARY,
+    Focus.RESTARTED_PRIMARY,
+    Focus.LAGGING_REPLICA,
+)
 
 
 def run_seed(nodes: int, mutant: str, seed: int) -> RunResult:
@@ -35,10 +43,17 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
         seed, product.nodes or nodes, product.theme, has_remotes=has_remotes
     )
     is_drawn = is_real and SeededRandom(seed, "attribute stream").chance(STREAM_SHARE)
+    focus, rng = product.focus, SeededRandom(seed, "replication")
+    is_plain = scenario.has_database and scenario.format == FORMAT
+    is_plain = is_plain and not scenario.remotes
+    if is_real and is_plain and rng.chance(DATABASE_FOCUS_SHARE):
+        focus = rng.pick(_DATABASE_FOCUSES)
+    is_synchronous = focus is Focus.LAGGING_REPLICA or (is_real and rng.chance(0.5))
     return replace(
         scenario,
-        focus=product.focus,
+        focus=focus,
+        is_synchronous=is_plain and is_synchronous,
         has_attribute_stream=is_drawn or product.needs_attribute_stream,
-        has_combinations=scenario.has_combinations and is_real,
+        has_combinations=scenario.has_combinations and is_real and focus is None,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
     )

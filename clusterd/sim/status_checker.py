@@ -1,9 +1,10 @@
 """Compare each node's `clusterctl status` with what really runs and is connected."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clusterd.model.activity import may_be_active, may_be_promoted
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Primitive, Role, primitives_of
 from clusterd.model.status import HoldKind
@@ -15,7 +16,9 @@ from clusterd.sim.computer import Computer
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.ground_truth import GroundTruth, promoted_role
 from clusterd.sim.scenario import STOP_TIMEOUTS
+from clusterd.state.activity import is_active
 from clusterd.state.documents import StatusDocument
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.views.status import status_document
 
@@ -28,6 +31,8 @@ REPORT_WITHIN = 6.0
 """Loss timeouts for a result to reach every node, even across an election."""
 _HEARD_WITHIN = 2.0
 """Loss timeouts for which a delivered message shows that a link works."""
+
+Describe = Callable[[Replicated, LocalView, float], StatusDocument]
 
 
 class StatusChecker:
@@ -57,6 +62,7 @@ class StatusChecker:
         """Since when a daemon has reported OK although this resource is down."""
         self._newest = Replicated()
         self._monitored_since = 0.0
+        self.describe: Describe = status_document
         truth.watch(self._appeared)
 
     def begin(self) -> None:
@@ -93,7 +99,10 @@ class StatusChecker:
                 if now - since >= MINORITY_WITHIN * self._timing.loss:
                     self._require_no_quorum(computer, machine, now - since)
             down = list(self._down(machine.state))
-            if down and self._status(computer, machine)["health"] == "OK":
+            status = self._status(computer, machine) if down else None
+            if status is not None and status["quorum"]["has"]:
+                _require_waits(machine.state, [name for name, _ in down], status)
+            if status is not None and status["health"] == "OK":
                 for name, primitive in down:
                     since = wrong.get((machine, name), now)
                     self._wrong_since[machine, name] = since
@@ -105,7 +114,7 @@ class StatusChecker:
         local = local_view(facts, machine.state, machine.settings)
         local = replace(local, timing="")  # Not every simulated profile can be parsed.
         wall = computer.clock.wall(self._loop.now)
-        return status_document(machine.state, local, wall)
+        return self.describe(machine.state, local, wall)
 
     def _down(self, state: Replicated) -> Iterator[tuple[ResourceName, Primitive]]:
         """Yield the resources and promoted roles that should be active but are not."""
@@ -192,6 +201,29 @@ class StatusChecker:
         if status["quorum"]["has"] or not status["last_known"] or first != ["quorum"]:
             text = f"{computer.name} has had no majority for {lasted:.1f} s"
             raise InvariantError("admits-no-quorum", f"{text}, but does not say so")
+
+
+def _require_waits(
+    state: Replicated, names: Iterable[ResourceName], status: StatusDocument
+) -> None:
+    """Raise InvariantError if a failed stop holds a start back without a wait."""
+    awaited = {each["node"] for each in status.get("waits", ())}
+    for name in names if not _has_maintenance(state) else ():
+        histories = [
+            history
+            for each in state.hosts
+            if each.state is MemberState.ONLINE
+            if (history := state.status.of(each.name, name)) is not None
+        ]
+        is_single = isinstance(state.configuration.top_of(name), Primitive)
+        for each in (
+            histories if is_single and not any(map(is_active, histories)) else ()
+        ):
+            stop = each.last
+            is_failed = stop is not None and stop.operation == "stop" and stop.code
+            if is_failed and each.node not in awaited:
+                text = f"{name} waits for its stop on {each.node}, unlike in status"
+                raise InvariantError("waits-are-listed", text)
 
 
 def _serving(computer: Computer) -> NodeMachine | None:

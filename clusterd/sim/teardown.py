@@ -86,8 +86,10 @@ class Teardown:
         host = self._host
         host.on_failed_stop(stop.name)
         host.kill_agents(stop.name)
-        if host.has_process(stop.name):
+        if host.is_killable(stop.name):
             host.end_resource(stop.name)
+        elif host.has_process(stop.name):
+            host.on_survivor()
         self._call(stop, "stop", partial(self._finish, stop))
 
     def _finish(self, stop: _Stop, has_succeeded: bool) -> None:  # noqa: FBT001  # A callback.
@@ -107,9 +109,10 @@ class Teardown:
         if script.effect_at is not None:
             ended = stop.name if is_stop else promoted_role(stop.name)
             host.after(script.effect_at, partial(host.end_resource, ended))
-        has_succeeded = script.ends_at is not None and not script.fails
 
         def end() -> None:
+            has_succeeded = script.ends_at is not None and not script.status
+            has_succeeded &= not (is_stop and host.leftovers(stop.name))
             outcome = "succeeded" if has_succeeded else "failed"
             host.log(f"teardown: {action} of {stop.name} {outcome}")
             then(has_succeeded)
@@ -165,6 +168,9 @@ class SimulatedHost:
         had_agents = host.kill_agents(name)
         if not host.has_process(name):
             return had_agents
+        if not host.is_killable(name):
+            host.on_survivor()
+            return True
         activation = host.truth.activation(name, host.node)
 
         def die() -> None:

@@ -46,6 +46,18 @@ def _first_conviction(name: str) -> RunResult | None:
         ("discards-outdated-plans", {"recovery-begins"}),
         ("plans-for-every-attribute", {"unread-causes-no-plan"}),
         ("skips-power-status", {"fenced-is-off"}),
+        ("accepts-degraded-stop", {"at-most-one"}),
+        ("trusts-sigkill", {"at-most-one"}),
+        ("keeps-class-process", {"at-most-one"}),
+        *(
+            pytest.param(mutant, {invariant}, marks=pytest.mark.long)
+            for mutant, invariant in (
+                ("trusts-stop-action", "at-most-one"),
+                ("promotes-former-primary", "outdated-stays-replica"),
+                ("promotes-best-running-replica", "keeps-commits"),
+                ("lists-no-waits", "waits-are-listed"),
+            )
+        ),
         ("drains-for-ever", {"held-stop-ends"}),
         ("drains-old-writer", {"one-writer"}),
         ("syncs-only-the-holder", {"proxies-converge"}),

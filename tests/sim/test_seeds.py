@@ -69,6 +69,37 @@ def test_one_kind_of_combined_fault_keeps_all_invariants(focus: Focus) -> None:
     assert result.faults > 1
 
 
+@pytest.mark.sim
+@pytest.mark.parametrize(
+    "focus",
+    _some(
+        [
+            Focus.LAGGING_REPLICA,
+            Focus.CRASHED_PRIMARY,
+            Focus.RESTARTED_PRIMARY,
+            Focus.LOST_SUCCESSOR,
+            Focus.FALSE_STOP,
+        ],
+        1,
+    ),
+)
+def test_synchronous_database_keeps_all_invariants(focus: Focus) -> None:
+    """The mutants about stops and promotions fail in such a scenario."""
+    scenario = replace(
+        draw(13, 3, Theme.SERVICES, has_remotes=False),
+        focus=focus,
+        is_synchronous=True,
+        has_combinations=False,
+        has_balancer=False,
+    )
+    assert scenario.has_database
+
+    result = run_scenario(scenario)
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert result.faults > 1
+
+
 def test_same_seed_gives_the_same_run() -> None:
     first, second = _play(4), _play(4)
 

@@ -127,7 +127,7 @@ class AtMostOnce:
         top = self.configuration.top_of(name)
         clone = top if isinstance(top, Clone) else None
         if operation == "promote":
-            return clone and self._promotion_conflict(clone, name, node)
+            return self._promotion_conflict(clone, name, node) if clone else None
         if clone is not None and not clone.copies and clone.maximum != 1:
             return None
         holders = tuple(

@@ -32,7 +32,7 @@ class Promotion:
     still_promoted: tuple[NodeName, ...] = ()
     """The outdated instances that a probe has found running as a primary."""
     ends_by_kill: bool = False
-    """A primary's release class is `process`, and a failed stop kills its processes."""
+    """The primary was last found to be of release class `process`."""
     has_crashed: bool = False
     """The agent on `node` has reported a failed primary, and no running one since."""
     servers: tuple[NodeName, ...] = ()

@@ -9,11 +9,14 @@ from clusterd.config.loader import load
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.cib import CibConstraint
 from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion, digest_of
-from clusterd.model.membership import MemberKind, Proof
+from clusterd.model.membership import MemberKind, Proof, WatchdogCaveat
 from clusterd.model.resource import Release
+from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.model.user import Role, TokenKind, User, UserToken
+from clusterd.policy.plan import plan
 from clusterd.safety.timing import DEFAULT, FAST
 from clusterd.state import command as commands
 from clusterd.state.backup import saved_part
@@ -36,6 +39,15 @@ load-balancers:
       http: {port: 80, members: [{resource: shops, port: 8080}]}
 """
 )
+REPLICATED = BALANCED.replace(
+    "groups:",
+    """\
+  sql:
+    agent: clusterd:Stateful
+    operations: {monitor: [{interval: 10s}, {interval: 9s, role: promoted}]}
+    meta: {release: process}
+groups:""",
+).replace("clones:", "clones:\n  sqls: {resource: sql, promotable: true}")
 PASSPHRASE = "sample"  # noqa: S105  # Of the recorded backup file.
 
 
@@ -52,6 +64,11 @@ class RecordingCluster(FakeBackend):
         self.log.append((proposal, self.replicated))
         return reply
 
+    def finish(self, operation, code):
+        """Record a result of an operation that is pending or recurring."""
+        result = dataclasses.replace(self._result(operation), code=code)
+        self.commit(commands.Record(results=(result,)))
+
 
 def _operator_commands(wall):
     ticket = AttributeChange(
@@ -60,7 +77,11 @@ def _operator_commands(wall):
     user = User(name="bob", role=Role.READ, fingerprint="ab", expires_wall=wall + 9e6)
     return (
         commands.Finalize(
-            format=FORMAT, version=__version__, author="alice", wall=wall
+            format=FORMAT,
+            version=__version__,
+            author="alice",
+            wall=wall,
+            excludes_format_2=True,
         ),
         commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
         commands.SetUser(user=user),
@@ -134,6 +155,72 @@ def _recover_from_failures(cluster):
     cluster.settle()
 
 
+def _replace_primaries(cluster):
+    """Switch over, lose a primary, let the next one crash, and remove the clone."""
+
+    def promotion():
+        return cluster.replicated.status.promotion_of("sqls")
+
+    _configure(cluster, REPLICATED)
+    cluster.rate("sql", n1=10, n2=5, n3=1)
+    cluster.rate("sql", n2=20)
+    cluster.lose("n2")
+    cluster.settle()
+    assert (promotion().node, promotion().outdated) == ("n1", ("n2",))
+    cluster.come_back("n2")
+
+    (monitor,) = cluster.replicated.status.of("n1", "sql").recurring.values()
+    cluster.failing.add(("n1", "sql", "stop"))
+    cluster.finish(monitor, ExitCode.PROMOTED_FAILED)
+    assert promotion().has_crashed
+    cluster.settle()
+    assert promotion().node != "n1"
+    cluster.failing.clear()
+    cluster.commit(commands.CleanUp(resource="sql", wall=cluster.wall))
+    cluster.settle()
+
+    _configure(cluster, BALANCED.replace("shop-1", "shop-2"))
+    assert any(state.status.removed for _, state in cluster.log)
+
+
+def _stop_degraded(cluster):
+    """Record a planned stop, with its decision, whose agent exits with 190."""
+    node = next(node for node, name in sorted(cluster.running) if name == "ticketed")
+    cluster.commit(commands.Restart(resource="ticketed", wall=cluster.wall))
+    transition = plan(cluster.replicated.view(has_quorum=True, now_wall=cluster.wall))
+    planned = (each.operation for each in transition.actions if each.operation)
+    stop = dataclasses.replace(
+        next(e for e in planned if (e.instance, e.operation) == ("ticketed", "stop")),
+        operation_id="degraded",
+        session=cluster.replicated.member(node).session,
+    )
+    decision = Decision(text="stop", operation="stop", subjects=("ticketed", node))
+    index = cluster.replicated.index
+    cluster.commit(
+        commands.Intend(operations=(stop,), planned_at=index, decisions=(decision,))
+    )
+    cluster.finish(stop, ExitCode.DEGRADED)
+    cluster.commit(commands.CleanUp(resource="ticketed", wall=cluster.wall))
+    cluster.settle()
+
+
+def _format_3_commands(cluster):
+    """Yield the commands of format 3, and older ones with its new fields."""
+    wall = cluster.wall
+    yield commands.Admit(
+        node="n3",
+        boot="virtual",
+        version=__version__,
+        watchdog_caveat=WatchdogCaveat.VIRTUAL,
+    )
+    report = cluster.replicated.balancers["web"].reports["n1"]
+    yield commands.ReportProxy(balancer="web", node="n1", report=report, cookie_key="k")
+    yield commands.Audit(action="cancel", node="n1", resource="worker", wall=wall)
+    yield commands.SetSecret(name="old", stamp="01", node="n1", wall=wall)
+    yield commands.SetSecret(name="old", stamp="02", node="n1", repeats="01", wall=wall)
+    yield commands.SetSecret(name="old", stamp="", node="n1", wall=wall)
+
+
 def _format_2_commands(cluster):
     """Yield the remaining commands; each depends on the state at that point."""
     wall = cluster.wall
@@ -168,7 +255,12 @@ def _format_2_commands(cluster):
     for member in cluster.replicated.full_members:
         yield commands.ConfirmTiming(raft_id=member.raft_id, changed_at=changed_at)
     state = cluster.replicated
-    yield commands.Restore(saved=saved_part(state), fingerprint="", base=state.version)
+    yield commands.Restore(
+        saved=saved_part(state),
+        fingerprint="",
+        base=state.version,
+        secrets={"pem": "4567"},
+    )
     yield commands.ConfirmRestore(author="alice", wall=wall)
     for member in cluster.replicated.members:
         yield commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node=member.name))
@@ -209,6 +301,11 @@ def record_history():
     _use_load_balancers(cluster)
     _use_remote_member(cluster)
     _recover_from_failures(cluster)
+    _replace_primaries(cluster)
+    _stop_degraded(cluster)
+    for command in _format_3_commands(cluster):
+        assert isinstance(cluster.commit(command), Accepted), command
+    cluster.settle()
     for command in _format_2_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command
     used = {type(proposal.command) for proposal, _ in cluster.log}

@@ -43,8 +43,9 @@ class Release:
 
 
 FIRST = Release("0.1.0", "488cafc0f19e787e5eb0aedc41a857c05e56a5d9", format=1)
-LATEST = Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2)
-RELEASES = (FIRST, LATEST)
+SECOND = Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2)
+LATEST = Release("0.3.0", "b51a9a85b094ee5f01e8a394908b9dc2c2437fbd", format=3)
+RELEASES = (FIRST, SECOND, LATEST)
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda e: e.version)
 

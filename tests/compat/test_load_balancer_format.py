@@ -12,7 +12,7 @@ from clusterd.model.proxy import ProxySpec
 from clusterd.state.formats import FORMAT_2, FORMAT_3, readable
 from clusterd.wire.codec import encode
 from tests.compat import schema
-from tests.compat.release import LATEST
+from tests.compat.release import SECOND
 from tests.unit.config.balancers import CLOUD
 
 MEMBERS = "members: [192.0.2.21]"
@@ -46,7 +46,7 @@ def accepted(text, log_format):
 def violations(configuration):
     spec = ProxySpec(balancer=configuration.load_balancers[0], node="n1")
     data = json.loads(encode(spec, ProxySpec))
-    return list(schema.violations(LATEST.fixture("schema"), "proxy spec", data))
+    return list(schema.violations(SECOND.fixture("schema"), "proxy spec", data))
 
 
 @pytest.mark.parametrize("setting", SETTINGS)

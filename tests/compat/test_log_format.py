@@ -1,5 +1,9 @@
-"""Until an upgrade is finalized, the log and the state are those of the release."""
+"""Until an upgrade is finalized, the log and the state are those of the release.
 
+Afterwards, the release cannot read them.
+"""
+
+import asyncio
 import os
 import re
 import subprocess
@@ -17,18 +21,41 @@ from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
 from clusterd.state.command import Configure, Finalize, Found, Proposal
-from clusterd.state.formats import readable
+from clusterd.state.formats import FORMAT, readable
 from clusterd.wire import command as wire
 from tests.compat import replay
 from tests.compat.log_format import entry_violations, snapshot_violations
-from tests.compat.release import ROOT, differences, each_release, released_tree
-from tests.compat.stored_log import stored_entries
+from tests.compat.release import (
+    LATEST,
+    ROOT,
+    SECOND,
+    differences,
+    each_release,
+    released_tree,
+)
+from tests.compat.stored_log import stored_entries, stored_snapshot
+from tests.fakes.backend import FakeBackend
+from tests.fakes.lbaas import Lbaas
 
 AGENTS = ROOT / "resource_agents"
 CONFIGURATIONS = [
     Path(__file__).with_name("site.yaml"),
     *sorted((ROOT / "examples").rglob("*.yaml")),
 ]
+
+DECODE = """
+import sys
+from clusterd.wire import command
+from clusterd.wire.errors import DecodingError
+for decode, data in zip(
+    (command.command_from_bytes, command.state_from_bytes), sys.stdin.buffer
+):
+    try:
+        decode(data.rstrip())
+        print("accepted")
+    except DecodingError as error:
+        print(error)
+"""
 
 
 class CheckingCodec:
@@ -90,6 +117,43 @@ def test_each_recorded_entry_gives_the_state_of_a_released_replica(release, tmp_
     assert replay_differences(release, stored_entries(release, tmp_path)) == []
 
 
+class FinalizingCluster(FakeBackend):
+    """Keeps the encoded entry of the last `Finalize`."""
+
+    def commit(self, command, request=""):
+        """Apply a command."""
+        if isinstance(command, Finalize):
+            self.entry = wire.command_to_bytes(Proposal(request="r", command=command))
+        return super().commit(command, request)
+
+
+def _decoded_by(release, entry, snapshot):
+    """Return what a release says to a log entry and to a snapshot."""
+    return subprocess.check_output(
+        [sys.executable, "-c", DECODE],
+        input=b"\n".join((entry, snapshot)),
+        cwd=released_tree(release),
+    ).splitlines()
+
+
+@pytest.mark.parametrize("release", [SECOND, LATEST], ids=lambda e: e.version)
+def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
+    """A daemon does not compare formats, and would compute another state."""
+    cluster = FinalizingCluster.with_nodes("n1", text="")
+    founded = wire.state_to_bytes(cluster.replicated)
+    flags = {"excludes_format_2": release.format >= 3, "excludes_format_3": False}
+    cluster.replicated = replace(cluster.replicated, format=release.format, **flags)
+
+    asyncio.run(Lbaas(cluster).send("upgrade-finalize"))
+
+    assert cluster.replicated.format == FORMAT > release.format
+    own = stored_entries(release, tmp_path)[0], stored_snapshot(release, tmp_path)
+    assert _decoded_by(release, *own) == [b"accepted"] * 2
+    for snapshot in (founded, wire.state_to_bytes(cluster.replicated)):
+        answers = _decoded_by(release, cluster.entry, snapshot)
+        assert [b"excludes_format_" in each for each in answers] == [True] * 2, answers
+
+
 @pytest.mark.sim
 @each_release
 @pytest.mark.parametrize(
@@ -103,7 +167,8 @@ def test_each_recorded_entry_gives_the_state_of_a_released_replica(release, tmp_
 )
 def test_simulated_cluster_keeps_to_the_released_format(release, theme, is_wanted):
     drawn = (draw(seed, 3, theme) for seed in range(5000))
-    scenario = next(e for e in drawn if e.format == release.format and is_wanted(e))
+    capped = (replace(e, format=min(e.format, LATEST.format)) for e in drawn)
+    scenario = next(e for e in capped if e.format == release.format and is_wanted(e))
     codec = CheckingCodec(release)
 
     def build(settings, _, *rest, **named):

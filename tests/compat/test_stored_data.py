@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from clusterd.cli.backup_file import decrypt_backup
 from clusterd.daemon.identity import load_identity, save_identity
 from clusterd.host.transition_store import TransitionStore
@@ -13,7 +15,7 @@ from clusterd.wire.backup import BACKUPS
 from clusterd.wire.codec import to_data
 from tests.compat.history import PASSPHRASE
 from tests.compat.log_format import entry_violations, snapshot_violations
-from tests.compat.release import LATEST, differences, each_release
+from tests.compat.release import RELEASES, differences, each_release
 from tests.compat.replay import snapshots, without_prose
 from tests.compat.schema import violations
 from tests.compat.stored_log import stored_entries, stored_snapshot
@@ -26,7 +28,8 @@ def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
 
     proposals = [wire.command_from_bytes(each) for each in stored]
 
-    assert len({type(e.command) for e in proposals}) == {1: 27, 2: 47}[release.format]
+    kinds = {type(each.command) for each in proposals}
+    assert len(kinds) == {1: 27, 2: 47, 3: 49}[release.format]
     assert [wire.command_to_bytes(each) for each in proposals] == stored
     assert [line for each in stored for line in entry_violations(release, each)] == []
 
@@ -63,8 +66,9 @@ def test_saved_transition_loads(release):
     assert violations(release.fixture("schema"), "saved transition input", data) == []
 
 
-def test_backup_file_is_restored_to_a_new_cluster():
-    file = (LATEST.fixtures / "cluster.backup").read_bytes()
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda e: e.version)
+def test_backup_file_is_restored_to_a_new_cluster(release):
+    file = (release.fixtures / "cluster.backup").read_bytes()
     content = decrypt_backup(file, PASSPHRASE)
     backup = BACKUPS.unpack(content)
     cluster = FakeBackend.with_nodes("n1", "n2", "n3", text="")

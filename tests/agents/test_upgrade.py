@@ -12,7 +12,7 @@ import pytest
 
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 from tests.agents.runner import AGENTS, ROOT, Resource
-from tests.compat.release import LATEST, released_tree
+from tests.compat.release import RELEASES, SECOND, Release, released_tree
 from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.process
@@ -142,7 +142,7 @@ def _from_tree(tree: Path) -> tuple[str, ...]:
 def test_agent_executed_by_released_runner_finds_the_runtime_directory(
     tmp_path: Path,
 ) -> None:
-    with running_runner(tmp_path, prefix=_from_tree(released_tree(LATEST))) as runner:
+    with running_runner(tmp_path, prefix=_from_tree(released_tree(SECOND))) as runner:
         agent = runner.agent(
             "A",
             f"#!{sys.executable} -I\nimport os, sys\n"
@@ -158,10 +158,11 @@ def test_agent_executed_by_released_runner_finds_the_runtime_directory(
 
 
 @pytest.mark.parametrize("is_upgrade", [True, False], ids=["upgrade", "downgrade"])
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda e: e.version)
 def test_runner_kills_the_orphans_of_the_other_version(
-    tmp_path: Path, *, is_upgrade: bool
+    tmp_path: Path, release: Release, *, is_upgrade: bool
 ) -> None:
-    trees = (released_tree(LATEST), ROOT)
+    trees = (released_tree(release), ROOT)
     old, new = trees if is_upgrade else reversed(trees)
     with running_runner(tmp_path, prefix=_from_tree(old)) as runner:
         daemon = runner.connect()

@@ -22,7 +22,7 @@ from scripts.lab.cluster import Cluster
 from scripts.lab.topology import lab
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
-from tests.compat.release import LATEST, released_tree
+from tests.compat.release import SECOND, released_tree
 from tests.lab.guard_process import GuardProcess
 from tests.lab.test_leased_addresses import Guard, later, sh
 from tests.lab.two_hosts import TwoHosts, boottime, inside
@@ -205,7 +205,7 @@ def test_third_party_agents_get_a_lease_for_each_copy(hosts, tmp_path):
 
 def test_released_guard_refuses_a_second_copy_and_keeps_the_first(hosts, tmp_path):
     with (
-        leased_guard(hosts, tmp_path, released_tree(LATEST)) as guard,
+        leased_guard(hosts, tmp_path, released_tree(SECOND)) as guard,
         closing(AddressLeases(guard.path, Loop())) as runner,
     ):
         first, second = vip(guard, "eth0"), vip(guard, "eth1")
@@ -227,7 +227,7 @@ def test_released_guard_removes_a_copy_that_a_newer_one_expected(hosts, tmp_path
         add("eth1")
 
         guard.signal(SIGKILL)
-        guard.source = released_tree(LATEST)
+        guard.source = released_tree(SECOND)
         guard.start()
         lease(guard, 0.3).wait_for_event("released")
 

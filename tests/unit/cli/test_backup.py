@@ -11,7 +11,7 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import REQUEST_BYTES, Exit
 from clusterd.cli.backup_file import BackupFileError, decrypt_backup, encrypt_backup
 from clusterd.state.backup import Backup, saved_part
-from clusterd.state.formats import readable
+from clusterd.state.formats import FORMAT, readable
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.backup import BACKUPS
@@ -183,7 +183,7 @@ def test_unreadable_file_is_refused(site, change, text):
     ("old", "new", "text"),
     [
         (b'{"fingerprint"', b'{"a_later_field":1,"fingerprint"', "at least as new"),
-        (b'"format":3', b'"format":99', "log format 99"),
+        (b'"format":%d' % FORMAT, b'"format":99', "log format 99"),
         (b'"ipmi"', b'"a/b"', "invalid secret name"),
     ],
 )

@@ -11,7 +11,7 @@ import pytest
 
 from clusterd.daemon.peers.dispatch import PeerDispatcher
 from clusterd.model.membership import Member
-from clusterd.state.formats import FORMAT_1, FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.wire.peer_calls import CALLS
 
@@ -116,7 +116,7 @@ async def _matrix(log_format, prefixes):
     return dict(zip(prefixes, await asyncio.gather(*map(row, prefixes)), strict=True))
 
 
-@pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2, FORMAT_3])
+@pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4])
 def test_every_request_is_served_or_refused_as_recorded(log_format):
     expected = MATRIX | (BEFORE_FORMAT_2 if log_format < FORMAT_2 else {})
 

@@ -22,7 +22,6 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Clone
-from clusterd.model.score import INFINITY
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
@@ -259,21 +258,8 @@ def _compare_outcome(
         found[name, "promote 0"] += history.instance in host.promoted
         for each in history.recurring.values():
             found[name, f"monitor {round(each.interval * 1000)}"] += 1
-    # Pacemaker drops an instance that it has assigned to a node without a partner. A
-    # running cluster starts it beside a partner, if one is free, and does not start
-    # what must be colocated with an instance that cannot run (TRP-20).
-    live = decide(replace(reference.world.cib, is_live=True), reference.world.now)
-    relocated = {clone for clone, _ in live.world.without_partner}
-    dependents = {
-        each.dependent.top.id
-        for each in live.world.colocations
-        if each.score >= INFINITY and each.primary.top.id in relocated
-    }
     for key in sorted({*wanted, *found}):
         if key[0] in leaves and wanted[key] != found[key]:
-            expected = relocated if found[key] > wanted[key] else dependents
-            if leaves[key[0]].top.id in expected:
-                continue
             yield f"outcome: {key[0]}: {found[key]} x {key[1]}, not {wanted[key]}"
 
 

@@ -157,6 +157,8 @@ class FakeBackend:
     """(node, primitive, operation) that fail."""
     running: set[tuple[str, str]] = field(default_factory=set)
     """The (node, primitive) pairs that are actually running."""
+    promoted: set[tuple[str, str]] = field(default_factory=set)
+    """The pairs that were promoted since their last start, and not demoted."""
     authority: CertificateAuthority = field(
         default_factory=lambda: create_ca("prod", wall_time())
     )
@@ -661,11 +663,15 @@ class FakeBackend:
         if (operation.node, name, operation.operation) in self.failing:
             code, reason = ExitCode.GENERIC_ERROR, "cannot bind :443"
         elif operation.operation == "monitor":
-            is_promoted = operation.expected == ExitCode.PROMOTED
-            running = ExitCode.PROMOTED if is_promoted else ExitCode.SUCCESS
+            running = ExitCode.PROMOTED if key in self.promoted else ExitCode.SUCCESS
             code = running if key in self.running else ExitCode.NOT_RUNNING
         elif operation.operation == "start":
             self.running.add(key)
+            self.promoted.discard(key)
+        elif operation.operation == "promote":
+            self.promoted.add(key)
+        elif operation.operation == "demote":
+            self.promoted.discard(key)
         elif operation.operation == "stop":
             self.running.discard(key)
         return OperationResult(

@@ -24,7 +24,6 @@ from tests.lab.test_packaged_service import BIND_MOUNTS
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
     pytest.mark.skipif(
         os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
     ),
@@ -157,6 +156,7 @@ def _never_two_holders(site):
     assert site.holders.overlap_seconds(0.0) == 0
 
 
+@pytest.mark.long
 def test_it_listens_on_no_port_and_survives_reload_and_restart(site):
     remote, before = site.remote, (site.member()["session"], site.remote.worker())
     assert remote.run(["ss", "-Hltu"]).stdout == ""
@@ -193,6 +193,7 @@ def _power_on(site):
     site.wait_until_remote_runs_all()
 
 
+@pytest.mark.long
 def test_shutdown_drains_it_and_a_lost_one_is_fenced(site):
     cluster, remote = site.cluster, site.remote
     switch = PowerSwitch(cluster)

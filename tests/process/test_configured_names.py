@@ -2,11 +2,13 @@
 
 import json
 import os
+import re
 
 import pytest
 
 from clusterd.api.access_file import parse_access_file
 from clusterd.api.tls_client import TlsClient
+from clusterd.model.membership import TWO_NODES
 from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process
@@ -99,7 +101,8 @@ def test_member_can_be_named_until_after_its_removal(nodes, tmp_path):
     first, second = nodes
     file = tmp_path / "site.yaml"
     file.write_text(PREFERS)
-    assert "C104" not in first.must("config", "validate", str(file)).stderr
+    warnings = first.must("config", "validate", str(file)).stderr
+    assert re.findall(r"warning\[\w+\]: (.*)", warnings) == [TWO_NODES], warnings
     assert "C104" in first.must("config", "validate", str(file), "--offline").stderr
     assert "unknown node `n9`" in first.apply(PREFERS.replace("n2", "n9")).stderr
 

@@ -130,6 +130,7 @@ def _copy(backend: FakeBackend) -> _Backend:
     return _Backend(
         replicated=backend.replicated,
         running=set(backend.running),
+        promoted=set(backend.promoted),
         wall=backend.wall,
         authority=backend.authority,
         _numbers=backend._numbers,

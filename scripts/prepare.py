@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NoReturn
 
@@ -45,6 +46,8 @@ SERVICES = {
     "/usr/bin/pg_ctlcluster": "postgresql",
     "/usr/lib/ocf/resource.d/pacemaker/attribute": "pacemaker-resource-agents",
     "/usr/sbin/fence_dummy": "fence-agents",
+    "/usr/bin/ipmi_sim": "openipmi",
+    "/usr/bin/ipmitool": "ipmitool",
     "/usr/bin/xmllint": "libxml2-utils",
     "/lib/systemd/systemd": "systemd",
     "/usr/bin/dbus-daemon": "dbus",
@@ -78,13 +81,22 @@ def main() -> None:
         fcntl.flock(directory, fcntl.LOCK_EX)
         if not extras:
             _install_debian_packages({})
-        elif _may_install():  # Otherwise the tests that need them are skipped.
-            _install_debian_packages(SERVICES | BROWSER if is_complete else SERVICES)
+        elif _may_install() and shutil.which("git") is None:
+            _install_debian_packages({"/usr/bin/git": "git"})  # For setup.py.
         _create_venv()
-        _install(extras)
-        if is_complete:
-            _install_playwright()
-            _install_openstack()
+        # APT and each pip use one core, and write to different directories.
+        with ThreadPoolExecutor() as pool:
+            steps = []
+            if extras and _may_install():  # Otherwise their tests are skipped.
+                files = SERVICES | BROWSER if is_complete else SERVICES
+                steps.append(pool.submit(_install_debian_packages, files))
+            if is_complete:
+                steps.append(pool.submit(_install_openstack))
+            _install(extras)
+            if is_complete:
+                _install_playwright()
+            for each in steps:
+                each.result()
     finally:
         os.close(directory)
 

@@ -1,12 +1,16 @@
-"""Run the test tiers and summarize what failed or was skipped.
+"""Run the test tiers and summarize what failed, was skipped or did not run.
 
-usage: scripts/test [--lab | --all] [--long [--restart]] [PYTEST ARGUMENTS]
+usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND]...
+                    [PYTEST ARGUMENTS]
 
-  (default)  the fast tier on all cores, then the smoke tier
-  --lab      the process, databases and lab tiers; as root, the last beside the others
-  --all      the fast and smoke tiers, then those of --lab
+  (default)  the fast and smoke tiers
+  --lab      the process, databases and lab tiers
+  --all      all of these, and the sim tier
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
+  --stage    also run COMMAND in a lane, as the merge gate does with the storm
+
+The duration of each stage and test is written to .test-results/durations.tsv.
 
 With --long, results are recorded in .test-results. A run on the same commit with the
 same uncommitted changes continues where the last one stopped, and summarizes both.
@@ -20,18 +24,29 @@ import contextlib
 import hashlib
 import json
 import os
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
+from typing import NamedTuple
 
+TIERS = ("fast", "sim", "smoke", "process", "databases", "lab")
 SELECTION = "selection"
+COLLECT = "collect"
+PARALLEL = "parallel"
+"""The stage of the tests that run on all cores, before any cluster has a lease."""
+UNTIMED = "untimed"
+"""The stage of the tests without a real timeout. They use the lanes' idle CPU time."""
+LANES = 2
+"""Tests with real processes mostly wait, so one cluster per core fits."""
 SELECTING_OPTIONS = (
     "-k",
     "-m",
@@ -40,13 +55,17 @@ SELECTING_OPTIONS = (
     "--sw",
     "--stepwise",
     "--tier",
+    "--collect-only",
 )
 TESTS_FAILED = 1
 """Exit status of pytest. A higher one means that the run itself broke off."""
+INTERRUPTED = 2
 NO_TESTS = 5
 """Exit status of pytest if it ran nothing, as when an earlier run did everything."""
 RESULTS = Path(".test-results")
+DURATIONS = RESULTS / "durations.tsv"
 OWN_OPTIONS = ("--lab", "--all", "--restart")
+STAGE_OPTION = "--stage="
 OWN_PID_NAMESPACE = (
     *("unshare", "--pid", "--fork", "--mount-proc", "--kill-child"),
     # As process 1, the shell reaps orphans. It outlives Ctrl-C, as this script does.
@@ -54,144 +73,207 @@ OWN_PID_NAMESPACE = (
 )
 """Command prefix. clusterd finds a resource's processes by its name, which tests in
 different tiers share, so tiers that overlap must not see each other's processes."""
-
-Results = dict[str, tuple[str, str]]
-"""The outcome of each test, and the reason if it was skipped."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class StageResult:
-    """The result of one pytest process, including the results that it resumed."""
-
-    name: str
-    status: int
-    seconds: float
-    results: Results
-    resumed: int
-
-    def tests(self, outcome: str) -> dict[str, str]:
-        """Return the tests with this outcome, each with its reason."""
-        return {t: why for t, (found, why) in self.results.items() if found == outcome}
+IDLE_PRIORITY = (
+    "sh",
+    "-c",
+    '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"',
+    "idle",
+)
+"""Command prefix for a new session. With autogroups, the kernel divides CPU time
+between sessions first; see sched(7)."""
+_NOT_RUN_LISTED = 10
 
 
-def read_journal(file: Path) -> Results:
+class JournalEntry(NamedTuple):
+    """One line of a journal. The times include the test's fixtures."""
+
+    outcome: str
+    reason: str = ""
+    """Why the test was skipped."""
+    seconds: float = 0.0
+    cpu_seconds: float = 0.0
+
+
+def read_journal(file: Path) -> dict[str, JournalEntry]:
     """Return each test's result in a journal of `tests/journal.py`."""
-    results: Results = {}
+    results: dict[str, JournalEntry] = {}
     for line in file.read_text().splitlines() if file.exists() else ():
         with contextlib.suppress(ValueError):  # An empty or partial line.
-            test, outcome, reason = json.loads(line)
-            if results.get(test, ("",))[0] != "failed":  # xdist repeats a crashed test.
-                results[test] = (outcome, reason)
+            test, *values = json.loads(line)
+            # xdist repeats a crashed test.
+            if test not in results or results[test].outcome != "failed":
+                results[test] = JournalEntry(*values)
     return results
 
 
+@dataclass(kw_only=True)
 class Stage:
-    """A running pytest process. In the background, its output is held until `wait`."""
+    """One pytest process or other command, and its results."""
 
-    def __init__(
-        self,
-        name: str,
-        arguments: Sequence[str],
-        journals: Path | None,
-        *,
-        is_background: bool = False,
-        prefix: Sequence[str] = (),
-    ) -> None:
-        self._name = name
-        self._is_background = is_background
-        self._directory = tempfile.TemporaryDirectory()
-        self._journal = (journals or Path(self._directory.name)) / f"{name}.jsonl"
-        earlier = read_journal(self._journal).values()
-        self._resumed = sum(outcome != "skipped" for outcome, _ in earlier)
-        self._output = Path(self._directory.name) / "output"
-        command = [*prefix, sys.executable, "-m", "pytest", "-rfE"]
-        command += [f"--journal={self._journal}", *_pytest_options(name, arguments)]
-        self._output.touch()
-        self._began = self._output.stat().st_mtime
-        if not is_background:
-            _print(f"== {name}")
-            self._process = subprocess.Popen(command)  # noqa: S603
-            return
-        with self._output.open("w") as output:
-            self._process = subprocess.Popen(  # noqa: S603
-                command,
+    name: str
+    command: Sequence[str]
+    journal: Path | None = None
+    expected: Sequence[str] = ()
+    """The tests that the stage must report."""
+    status: int | None = None
+    """The exit status; None until the stage has ended."""
+    began: float = 0.0
+    seconds: float = 0.0
+    resumed: int = 0
+    results: dict[str, JournalEntry] = field(default_factory=dict)
+
+    def load_results(self) -> None:
+        """Read the journal. An expected test that it lacks is `not run`."""
+        self.results = dict.fromkeys(self.expected, JournalEntry("not run"))
+        if self.journal is not None:
+            self.results |= read_journal(self.journal)
+
+    def tests(self, outcome: str) -> dict[str, str]:
+        """Return the tests with this outcome, each with its reason."""
+        return {t: e.reason for t, e in self.results.items() if e.outcome == outcome}
+
+    def begin(self) -> None:
+        """Record the start, and how many tests an earlier run has finished."""
+        self.load_results()
+        self.resumed = len(self.tests("passed")) + len(self.tests("failed"))
+        self.began = time.monotonic()
+
+    def end(self, status: int) -> None:
+        """Record the end. The stage fails unless all its tests have run."""
+        self.seconds = time.monotonic() - self.began
+        self.load_results()
+        if status == 0 or (self.resumed and status == NO_TESTS):
+            is_whole = not self.tests("failed") and not self.tests("not run")
+            status = 0 if is_whole else TESTS_FAILED
+        self.status = status
+
+
+class Scheduler:
+    """Runs stages until Ctrl-C or, with `stops_early`, until the first failure."""
+
+    def __init__(self, scratch: Path, *, stops_early: bool) -> None:
+        self.is_stopped = False
+        self._scratch = scratch
+        self._stops_early = stops_early
+        self._background: dict[subprocess.Popen[bytes], Stage] = {}
+
+    def interrupt(self, *_: object) -> None:
+        """Start nothing more; pass Ctrl-C on to the stages that have no terminal."""
+        self.is_stopped = True
+        for process in self._background:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGINT)
+
+    def run_in_turn(self, stages: Sequence[Stage]) -> None:
+        """Run one stage after the other, on the terminal."""
+        for stage in stages:
+            if self.is_stopped:
+                return
+            _print(f"== {stage.name}")
+            stage.begin()
+            stage.end(subprocess.call(stage.command))  # noqa: S603
+            if stage.status == INTERRUPTED or (stage.status and self._stops_early):
+                self.is_stopped = True
+
+    def run_in_lanes(self, stages: Sequence[Stage]) -> None:
+        """Give each free lane the next stage, and run the untimed one beside them."""
+        waiting = list(stages)
+        while self._background or (waiting and not self.is_stopped):
+            busy = sum(each.name != UNTIMED for each in self._background.values())
+            if waiting and busy < LANES and not self.is_stopped:
+                self._start(waiting.pop(0))
+                continue
+            time.sleep(0.1)
+            for process in [e for e in self._background if e.poll() is not None]:
+                stage = self._background.pop(process)
+                stage.end(process.returncode)
+                output = self._output(stage).read_text(errors="replace")
+                _print(f"== {stage.name}\n{output.rstrip()}")
+
+    def _output(self, stage: Stage) -> Path:
+        return self._scratch / f"{stage.name}.log"
+
+    def _start(self, stage: Stage) -> None:
+        _print(f"== {stage.name} has started; output in {self._output(stage)}")
+        prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
+        stage.begin()
+        with self._output(stage).open("w") as output:
+            process = subprocess.Popen(  # noqa: S603
+                [*prefix, *stage.command],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,
             )
-
-    def interrupt(self) -> None:
-        """Pass Ctrl-C on to a background stage, which has no terminal."""
-        if self._process.poll() is None:
-            os.killpg(self._process.pid, signal.SIGINT)
-
-    def wait(self) -> StageResult:
-        """Wait until pytest exits, and return what it reported."""
-        status = self._process.wait()
-        if not self._is_background:  # Otherwise it may have ended long ago.
-            self._output.touch()
-        ended = self._output.stat().st_mtime
-        with self._directory:
-            if self._is_background:
-                _print(f"== {self._name}\n{self._output.read_text().rstrip()}")
-            results = read_journal(self._journal)
-        if self._resumed and status in (0, NO_TESTS):
-            has_failed = any(outcome == "failed" for outcome, _ in results.values())
-            status = TESTS_FAILED if has_failed else 0
-        return StageResult(
-            name=self._name,
-            status=status,
-            seconds=ended - self._began,
-            results=results,
-            resumed=self._resumed,
-        )
+        self._background[process] = stage
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the requested stages; return the first nonzero exit status of pytest."""
+    """Run the requested stages; return the first nonzero exit status."""
     if {"-h", "--help"} & set(arguments):
         _print(f"{__doc__}")
         return subprocess.call([sys.executable, "-m", "pytest", "--help"])
-    # Under PYTHONDONTWRITEBYTECODE, each daemon and command would compile it again.
+    # Otherwise each pytest process compiles the tests and rewrites their assertions.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    # A daemon that compiles its modules starts too slowly for some tests.
     compileall.compile_dir("clusterd", quiet=2)
-    forwarded = [each for each in arguments if each not in OWN_OPTIONS]
-    stops_early = bool({"-x", "--exitfirst"} & set(arguments))
-    stages = _stages(arguments)
-    journals = _journal_directory(arguments, stages)
-    background: dict[str, Stage] = {}
-
-    def interrupt(*_: object) -> None:
-        for each in background.values():
-            each.interrupt()
-
-    # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
-    signal.signal(signal.SIGINT, interrupt)
-    # Tests with real processes mostly wait, so two tiers fit. The fast tier and long
-    # tests need all cores; at a lower priority, their requests would time out.
-    overlaps = "lab" in stages and not stops_early and "--long" not in arguments
-    prefix = OWN_PID_NAMESPACE if overlaps and _has_pid_namespaces() else ()
-    results = []
-    for stage in stages:
-        # Only here: the smoke tier reads the kernel log, which has the PIDs of the
-        # initial namespace, and from there it would see the lab tier's processes.
-        if prefix and stage == "process":
-            background["lab"] = Stage(
-                "lab", forwarded, journals, is_background=True, prefix=prefix
-            )
-        if stage in background:
-            continue
-        own = prefix if background else ()
-        result = Stage(stage, forwarded, journals, prefix=own).wait()
-        results.append(result)
-        if result.status not in (0, TESTS_FAILED) or (result.status and stops_early):
-            break
-    results += [each.wait() for each in background.values()]
-    results.sort(key=lambda each: stages.index(each.name))
-    _summarize(stages, results)
+    tiers = _tiers(arguments)
+    journals = _journal_directory(arguments, tiers)
+    with tempfile.TemporaryDirectory(prefix="clusterd-tests-") as scratch:
+        stages = _run(arguments, tiers, Path(scratch), journals or Path(scratch))
+    _write_durations(stages)
+    _summarize(tiers, stages)
     if journals is not None:
         _print(f"recorded in {journals}; run again to continue, or add --restart")
-    return next((each.status for each in results if each.status), 0)
+    statuses = [each.status for each in stages if each.status != 0]
+    return next(filter(None, statuses), INTERRUPTED if statuses else 0)
+
+
+def _run(
+    arguments: Sequence[str], tiers: Sequence[str], scratch: Path, journals: Path
+) -> list[Stage]:
+    """Collect the tests once, divide them into stages, and run those."""
+    own = [e for e in arguments if e in OWN_OPTIONS or e.startswith(STAGE_OPTION)]
+    forwarded = [each for each in arguments if each not in own]
+    commands = [
+        Stage(name=name, command=shlex.split(command))
+        for each in own
+        if each.startswith(STAGE_OPTION)
+        for name, _, command in [each.removeprefix(STAGE_OPTION).partition("=")]
+    ]
+    stops_early = bool({"-x", "--exitfirst"} & set(arguments))
+    scheduler = Scheduler(scratch, stops_early=stops_early)
+    # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
+    signal.signal(signal.SIGINT, scheduler.interrupt)
+    if not tiers:
+        stages = [_pytest_stage(SELECTION, forwarded, scratch), *commands]
+        scheduler.run_in_turn(stages)
+        return stages
+
+    file = scratch / "inventory.json"
+    forwarded += [f"--inventory={file}", *(f"--tier={each}" for each in tiers)]
+    collect = _pytest_stage(COLLECT, forwarded, scratch)
+    scheduler.run_in_turn([collect])
+    inventory = json.loads(file.read_text()) if file.exists() else {}
+
+    def planned(*names: str) -> list[Stage]:
+        found = (name for name in names if name in inventory)
+        return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
+
+    parallel = planned(PARALLEL)
+    if stops_early or "--long" in arguments or not _has_pid_namespaces():
+        run_others = scheduler.run_in_turn  # Long tests need all cores.
+        others = [*planned(UNTIMED, "smoke", "process", "databases", "lab"), *commands]
+    else:
+        run_others = scheduler.run_in_lanes
+        # The longest first, so that the short ones even out the lanes.
+        others = planned(UNTIMED, "lab", "process", "databases")
+        others += [*commands, *planned("smoke")]
+    scheduler.run_in_turn(parallel)
+    run_others(others)
+    for stage in (*parallel, *others):
+        stage.load_results()  # Also of those that were not started.
+    return [collect, *parallel, *others]
 
 
 def _has_pid_namespaces() -> bool:
@@ -202,9 +284,9 @@ def _has_pid_namespaces() -> bool:
         return False
 
 
-def _journal_directory(arguments: Sequence[str], stages: Sequence[str]) -> Path | None:
+def _journal_directory(arguments: Sequence[str], tiers: Sequence[str]) -> Path | None:
     """Return where a resumable run records its results; None for any other run."""
-    if "--long" not in arguments or SELECTION in stages:
+    if "--long" not in arguments or not tiers:
         return None
     try:
         directory = RESULTS / _source_version()
@@ -231,17 +313,18 @@ def _source_version() -> str:
     return f"{commit}-{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
-def _stages(arguments: Sequence[str]) -> list[str]:
+def _tiers(arguments: Sequence[str]) -> Sequence[str]:
+    """Return the requested tiers; none if the arguments select tests themselves."""
     if any(
         _selects_tests(argument) and previous not in ("--ignore", "--deselect")
         for previous, argument in pairwise(["", *arguments])
     ):
-        return [SELECTION]
+        return ()
     if "--lab" in arguments:
-        return ["process", "databases", "lab"]
+        return ("process", "databases", "lab")
     if "--all" in arguments or "--long" in arguments:
-        return ["fast", "smoke", "process", "databases", "lab"]
-    return ["fast", "smoke"]
+        return TIERS
+    return ("fast", "smoke")
 
 
 def _selects_tests(argument: str) -> bool:
@@ -251,38 +334,79 @@ def _selects_tests(argument: str) -> bool:
     return path.is_relative_to(Path("tests").resolve())
 
 
+def _pytest_stage(
+    name: str, arguments: Sequence[str], journals: Path, expected: Sequence[str] = ()
+) -> Stage:
+    journal = journals / f"{name}.jsonl"
+    command = [sys.executable, "-m", "pytest", "-rfE", f"--journal={journal}"]
+    command += _pytest_options(name, arguments)
+    return Stage(name=name, command=command, journal=journal, expected=expected)
+
+
 def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
     if stage == SELECTION:
         return ["--dist=loadgroup", *arguments]
-    if stage != "fast":
+    if stage == COLLECT:
+        quiet = ("--verbosity=-1", "-o", "verbosity_test_cases=-2")
+        only = ("--collect-only", "--continue-on-collection-errors")
+        return [*arguments, *only, *quiet, "-n", "0"]
+    options = [f"--inventory-stage={stage}", *arguments]
+    if stage not in (PARALLEL, UNTIMED):
         # Last, to override the caller's -n: two clusters would disturb each other.
-        return [f"--tier={stage}", *arguments, "-n", "0"]
-    options = ["--tier=fast", "-n", "logical", "--dist=loadfile", *arguments]
+        return [*options, "-n", "0"]
+    options = ["-n", "logical", "--dist=loadfile", *options]
+    if stage == UNTIMED:
+        # Keep the simulations first. At idle priority, a test can wait for minutes.
+        options += ["--no-loadscope-reorder", "-o", "faulthandler_timeout=1800"]
     if "--long" not in arguments:
         # A test that hangs fails after faulthandler_timeout; the others go on.
         options += ["-o", "faulthandler_exit_on_timeout=true"]
     return options
 
 
-def _summarize(stages: Sequence[str], results: Sequence[StageResult]) -> None:
+def _write_durations(stages: Sequence[Stage]) -> None:
+    """Write a row for each stage, without a test, and then one for each test."""
+    rows = ["stage\tstart\tseconds\tcpu_seconds\toutcome\ttest"]
+    for each in stages:
+        start = "" if each.status is None else f"{each.began - stages[0].began:.0f}"
+        outcome = {None: "not run", 0: "passed"}.get(each.status, "failed")
+        rows.append(f"{each.name}\t{start}\t{each.seconds:.0f}\t\t{outcome}\t")
+    rows += [
+        f"{each.name}\t\t{e.seconds:.3f}\t{e.cpu_seconds:.3f}\t{e.outcome}\t{test}"
+        for each in stages
+        for test, e in each.results.items()
+    ]
+    RESULTS.mkdir(exist_ok=True)
+    DURATIONS.write_text("\n".join(rows) + "\n")
+
+
+def _describe(stage: Stage) -> str:
+    if stage.status is None:
+        return "not run, because an earlier stage stopped early"
+    counts = [f"{len(stage.tests(e))} {e}" for e in ("passed", "failed", "skipped")]
+    if missing := stage.tests("not run"):
+        counts.append(f"{len(missing)} NOT RUN")
+    text = ", ".join(counts) if stage.journal and stage.name != COLLECT else "ended"
+    resumed = f" ({stage.resumed} from an earlier run)" if stage.resumed else ""
+    status = f", FAILED with exit status {stage.status}" if stage.status else ""
+    return f"{text} in {stage.seconds:.0f} s{resumed}{status}"
+
+
+def _summarize(tiers: Sequence[str], stages: Sequence[Stage]) -> None:
     _print("\n== summary")
-    for each in results:
-        status = f", pytest exit status {each.status}" if each.status else ""
-        outcomes = ("passed", "failed", "skipped")
-        counts = ", ".join(f"{len(each.tests(word))} {word}" for word in outcomes)
-        resumed = f" ({each.resumed} from an earlier run)" if each.resumed else ""
-        _print(f"{each.name}: {counts} in {each.seconds:.0f} s{resumed}{status}")
-    for stage in stages[len(results) :]:
-        _print(f"{stage}: not run, because the previous stage stopped early")
-    if stages == ["fast", "smoke"]:
-        _print("process, databases, lab: not run; use scripts/test --lab")
-    # A module that is skipped as a whole appears in every stage; count it once.
-    skipped = {t: why for each in results for t, why in each.tests("skipped").items()}
-    for reason, count in Counter(skipped.values()).most_common():
+    for each in stages:
+        _print(f"{each.name}: {_describe(each)}")
+    if tiers and (others := [each for each in TIERS if each not in tiers]):
+        _print(f"{', '.join(others)}: not run; use scripts/test --all")
+    skipped = (why for each in stages for why in each.tests("skipped").values())
+    for reason, count in Counter(skipped).most_common():
         _print(f"skipped {count}: {reason}")
-    for each in results:
+    for each in stages:
+        for test in [*each.tests("not run")][:_NOT_RUN_LISTED]:
+            _print(f"NOT RUN {test}")
         for test in each.tests("failed"):
             _print(f"FAILED {test}")
+    _print(f"each test's outcome and duration: {DURATIONS}")
 
 
 def _print(text: str) -> None:

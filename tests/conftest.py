@@ -1,5 +1,6 @@
-"""Options and Hypothesis profiles shared by all tests."""
+"""Options, Hypothesis profiles and garbage collection settings shared by all tests."""
 
+import gc
 import os
 from pathlib import Path
 
@@ -12,6 +13,25 @@ UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dev", UNTIMED, max_examples=50)
 settings.register_profile("ci", UNTIMED, max_examples=75, derandomize=True)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
+
+GC_THRESHOLD = 20_000
+"""Allocations between two collections. Python's default is 700."""
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Exempt the imported modules and the collected tests from garbage collection.
+
+    Otherwise each full collection scans them, and the simulator runs one per seed.
+    """
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.collect()
+        gc.freeze()
+        gc.set_threshold(GC_THRESHOLD)
+        gc.enable()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -1,16 +1,20 @@
 """Pytest plugin for `--journal FILE`: record each result at once, and resume from it.
 
-Each line of the file is a JSON list: test ID, outcome, and the reason for a skip.
-A test that the file shows as passed or failed is not run again.
+Each line of the file is a JSON list: test ID, outcome, the reason for a skip, seconds
+and CPU seconds. A test that the file shows as passed or failed is not run again.
 """
 
 import json
+import os
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from scripts.run_tests import read_journal
 from tests.skips import skip_reason
+
+_CPU_AT_START = pytest.StashKey[float]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -30,9 +34,26 @@ def pytest_configure(config: pytest.Config) -> None:
         config.pluginmanager.register(_Resumer(config.workerinput["finished"]))
         return
     recorded = read_journal(file)
-    finished = [test for test, (outcome, _) in recorded.items() if outcome != "skipped"]
+    finished = [test for test, each in recorded.items() if each.outcome != "skipped"]
     config.pluginmanager.register(_Resumer(finished))
     config.pluginmanager.register(_Recorder(file))
+
+
+def _cpu_seconds() -> float:
+    """Return the CPU time of this process and of the children that it has reaped."""
+    return sum(os.times()[:4])
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> None:
+    item.stash[_CPU_AT_START] = _cpu_seconds()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item):
+    report = yield
+    report.cpu_seconds = _cpu_seconds() - item.stash[_CPU_AT_START]  # xdist sends it.
+    return report
 
 
 class _Resumer:
@@ -60,12 +81,14 @@ class _Recorder:
     def __init__(self, file: Path) -> None:
         self._file = file
         self._passed_calls: set[str] = set()
+        self._seconds: Counter[str] = Counter()
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:
             self._append(report)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._seconds[report.nodeid] += report.duration
         if report.passed and report.when == "call":
             self._passed_calls.add(report.nodeid)
         elif not report.passed or report.nodeid in self._passed_calls:
@@ -73,6 +96,8 @@ class _Recorder:
 
     def _append(self, report: pytest.TestReport | pytest.CollectReport) -> None:
         reason = skip_reason(report) if report.skipped else ""
+        times = self._seconds[report.nodeid], getattr(report, "cpu_seconds", 0)
+        line = [report.nodeid, report.outcome, reason, *(round(e, 3) for e in times)]
         with self._file.open("a") as file:
             # The line break comes first, to end a line that a power cut left partial.
-            file.write(f"\n{json.dumps([report.nodeid, report.outcome, reason])}")
+            file.write(f"\n{json.dumps(line)}")

@@ -1,40 +1,118 @@
 """Pytest plugin that sorts tests into tiers and skips what cannot run here.
 
-`scripts/test` runs one pytest process per tier; see tests/README.md.
+`scripts/test` first has it write an inventory, which lists the tests of each stage.
+A stage then imports only its own files; see tests/README.md.
 """
 
 import functools
+import json
 import os
+import re
 import shutil
 import subprocess
+from pathlib import Path
 
 import pytest
 
-TIERS = ("fast", "smoke", "process", "databases", "lab")
+from scripts.run_tests import PARALLEL, TIERS, UNTIMED
+
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
+PURE_DIRECTORIES = re.compile(
+    r"tests/(corpus|properties|unit/"
+    r"(config|coordinator|executor|membership|model|node|policy|raft|sim|state|views))/"
+)
+"""Tests of the pure packages, which take the time as an argument."""
+TIMED_IMPORTS = re.compile(
+    r"^\s*(from|import) (asyncio|concurrent|signal|socket|subprocess|threading|time"
+    r"|scripts\.lab|tests\.fakes\.(api_server|console|lbaas|web_site)"
+    r"|tests\.(process|unit\.(api|cli|daemon|web)))\b",
+    re.MULTILINE,
+)
+"""A file with one of these imports may have a real timeout."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
+    parser.addoption(
+        "--tier",
+        action="append",
+        choices=TIERS,
+        help="run only the tests of this tier (may be repeated)",
+    )
+    parser.addoption(
+        "--inventory",
+        type=Path,
+        metavar="FILE",
+        help="write the tests of each stage of scripts/test to FILE",
+    )
+    parser.addoption(
+        "--inventory-stage",
+        metavar="NAME",
+        help="read the inventory instead, and run only the tests of this stage",
+    )
     parser.addoption("--long", action="store_true", help="also run tests marked long")
 
 
 def tier_of(item: pytest.Item) -> str:
     """Return the one tier that runs this test."""
-    markers = ("smoke", "databases", "lab", "process")
-    return next((e for e in markers if item.get_closest_marker(e)), "fast")
+    markers = ("smoke", "databases", "lab", "process", "sim")
+    default = "sim" if item.nodeid.startswith("tests/sim/") else "fast"
+    return next((e for e in markers if item.get_closest_marker(e)), default)
+
+
+def stage_of(item: pytest.Item) -> str:
+    """Return the stage of `scripts/test` that runs this test."""
+    tier = tier_of(item)
+    if tier == "sim" or (tier == "fast" and _is_untimed(item.path, item.config)):
+        return UNTIMED
+    return PARALLEL if tier == "fast" or item.get_closest_marker("parallel") else tier
+
+
+@functools.cache
+def _is_untimed(file: Path, config: pytest.Config) -> bool:
+    is_pure = PURE_DIRECTORIES.match(os.path.relpath(file, config.rootpath))
+    return bool(is_pure) and not TIMED_IMPORTS.search(file.read_text())
+
+
+@functools.cache
+def _stage_paths(config: pytest.Config) -> set[Path]:
+    """Return the files of the requested stage, and the directories above them."""
+    inventory = json.loads(config.getoption("--inventory").read_text())
+    tests = inventory[config.getoption("--inventory-stage")]
+    files = [config.rootpath / name for name in {e.partition("::")[0] for e in tests}]
+    return {path for file in files for path in (file, *file.parents)}
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    is_stage = config.getoption("--inventory-stage") is not None
+    return True if is_stage and collection_path not in _stage_paths(config) else None
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    file = session.config.getoption("--inventory")
+    if file is not None and session.config.getoption("--inventory-stage") is None:
+        inventory: dict[str, list[str]] = {}
+        for item in session.items:
+            inventory.setdefault(stage_of(item), []).append(item.nodeid)
+        file.write_text(json.dumps(inventory))
 
 
 @pytest.hookimpl(tryfirst=True)  # Before xdist reads the group markers.
 def pytest_collection_modifyitems(
     config: pytest.Config, items: list[pytest.Item]
 ) -> None:
-    if tier := config.getoption("--tier"):
-        others = [item for item in items if tier_of(item) != tier]
-        config.hook.pytest_deselected(items=others)
-        items[:] = [item for item in items if tier_of(item) == tier]
+    tiers = config.getoption("--tier") or TIERS
+    stage = config.getoption("--inventory-stage")
+
+    def is_wanted(item: pytest.Item) -> bool:
+        return tier_of(item) in tiers and stage in (None, stage_of(item))
+
+    config.hook.pytest_deselected(items=[e for e in items if not is_wanted(e)])
+    items[:] = filter(is_wanted, items)
+    if stage == UNTIMED:  # The longest files first, so that the workers end together.
+        simulating = {each.path for each in items if tier_of(each) == "sim"}
+        items.sort(key=lambda each: each.path not in simulating)
     for item in items:
-        if tier_of(item) != "fast":
+        if tier_of(item) not in ("fast", "sim"):
             # With `-n`, two clusters at once would disturb each other's timing.
             item.add_marker(pytest.mark.xdist_group("machine"))
 

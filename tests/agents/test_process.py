@@ -328,7 +328,8 @@ MEMORY = Path("/sys/fs/cgroup/memory")
     os.getuid() != 0 or not (MEMORY / "memory.limit_in_bytes").exists(),
     reason="needs a cgroup that limits memory",
 )
-@pytest.mark.smoke  # The kernel log has the PIDs of the initial PID namespace.
+@pytest.mark.smoke
+@pytest.mark.parallel  # The kernel log has the PIDs of the initial PID namespace.
 def test_monitor_reports_an_oom_kill(daemon: Resource, tmp_path: Path) -> None:
     group = MEMORY / f"clusterd-{os.getpid()}"
     group.mkdir()

@@ -1,17 +1,21 @@
-"""`scripts/test --long` resumes, and `--no-skips` fails a test that lacks a tool."""
+"""`scripts/test` schedules and resumes its stages, and reports every test."""
 
+import csv
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from scripts.run_tests import read_journal
+from scripts.lab.waiting import wait_for_text
+from scripts.run_tests import DURATIONS, JournalEntry, read_journal
 
 ROOT = Path(__file__).resolve().parents[2]
+OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
-SETTINGS = "[pytest]\nmarkers =\n databases\n lab\n long\n process\n"
+SETTINGS = "[pytest]\nmarkers =\n databases\n lab\n long\n parallel\n process\n sim\n"
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -58,6 +62,42 @@ def test_process():
 def test_lab(): meet("w")
 @pytest.mark.databases
 def test_database(): pass
+@pytest.mark.sim
+def test_simulation():
+    assert os.sched_getscheduler(0) == os.SCHED_IDLE
+@pytest.mark.process
+@pytest.mark.parallel
+def test_parallel():
+    pathlib.Path("parallel").write_text(os.readlink("/proc/self/ns/pid"))
+"""
+EXITING = """\
+import os, pytest
+
+pytestmark = pytest.mark.process
+
+def test_a(): sum(range(10**7))
+def test_b(): os._exit(0)
+def test_c(): pass
+"""
+WAITING = """\
+import pathlib, pytest, signal
+
+@pytest.fixture
+def cluster(request):
+    file = pathlib.Path(request.node.name)
+    yield file
+    file.write_text("torn down")
+
+def wait(file):
+    file.write_text("running\\n")
+    signal.pause()
+
+@pytest.mark.process
+def test_process(cluster): wait(cluster)
+@pytest.mark.lab
+def test_lab(cluster): wait(cluster)
+@pytest.mark.databases
+def test_database(): pass
 """
 SKIPPING = """\
 import pytest
@@ -84,6 +124,11 @@ def run(project: Path, *words: str) -> tuple[int, str]:
         timeout=600,
     )
     return done.returncode, done.stdout.partition("== summary")[2]
+
+
+def durations(project: Path) -> list[dict[str, str]]:
+    rows = (project / DURATIONS).read_text().splitlines()
+    return list(csv.DictReader(rows, delimiter="\t"))
 
 
 def take_calls(project: Path) -> list[str]:
@@ -128,21 +173,70 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
 ) -> None:
     (project / "test_x.py").write_text(OVERLAPPING)
     os.mkfifo(project / "fifo")
+    stages = ("--stage=good=touch good", "--stage=bad=sh -c 'exit 3'")
 
-    status, summary = run(project, "--lab")
+    status, summary = run(project, "--all", "-n", "0", *stages)
 
     assert status == pytest.ExitCode.TESTS_FAILED
     assert "process: 0 passed, 1 failed" in summary
     assert "databases: 1 passed, 0 failed" in summary
     assert "lab: 1 passed, 0 failed" in summary
     assert (project / "r").read_text() != (project / "w").read_text()
+    assert "untimed: 1 passed, 0 failed" in summary
+    assert (project / "parallel").read_text() == str(OWN_PIDS.readlink())
+    assert (project / "good").exists()
+    outcomes = {e["stage"]: e["outcome"] for e in durations(project) if not e["test"]}
+    assert (outcomes["good"], outcomes["bad"]) == ("passed", "failed")
+
+
+@pytest.mark.lab
+def test_interrupt_tears_down_both_lanes_and_starts_no_stage(project: Path) -> None:
+    (project / "test_x.py").write_text(WAITING)
+    files = [project / each for each in ("test_process", "test_lab")]
+    command = [sys.executable, ROOT / "scripts/run_tests.py", "--lab"]
+
+    with subprocess.Popen(command, cwd=project, env=os.environ | ENVIRONMENT) as runner:
+        try:
+            for each in files:
+                wait_for_text(each)
+        finally:
+            runner.send_signal(signal.SIGINT)
+
+    assert runner.returncode == pytest.ExitCode.INTERRUPTED
+    assert [each.read_text() for each in files] == ["torn down"] * 2
+    assert {e["outcome"] for e in durations(project) if e["test"]} == {"not run"}
+
+
+def test_run_fails_and_names_the_tests_that_were_left_out(project: Path) -> None:
+    (project / "test_x.py").write_text(EXITING)
+
+    status, summary = run(project, "--lab")
+
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert "NOT RUN test_x.py::test_b\nNOT RUN test_x.py::test_c\n" in summary
+    first, *others = (each for each in durations(project) if each["test"])
+    assert min(float(first["seconds"]), float(first["cpu_seconds"])) > 0
+    assert [each["outcome"] for each in others] == ["not run"] * 2
+
+
+def test_broken_module_and_command_fail_the_run_but_not_others(project: Path) -> None:
+    (project / "test_x.py").write_text("def test_a(): pass")
+    assert run(project, "-n", "0", "--stage=bad=false")[0] == 1
+    (project / "test_y.py").write_text("import absent")
+
+    status, summary = run(project, "-n", "0")
+
+    assert status == pytest.ExitCode.TESTS_FAILED
+    assert "FAILED test_y.py\n" in summary
+    assert "parallel: 1 passed" in summary
+    assert "sim, process, databases, lab: not run" in summary
 
 
 def test_journal_keeps_a_failure_and_ignores_a_partial_line(tmp_path: Path) -> None:
     journal = tmp_path / "journal"
     journal.write_text('["a", "failed", ""]\n["b", "pas\n["a", "passed", ""]')
 
-    assert read_journal(journal) == {"a": ("failed", "")}
+    assert read_journal(journal) == {"a": JournalEntry("failed")}
 
 
 def test_no_skips_fails_every_skip_that_is_not_allowed(project: Path) -> None:

@@ -347,9 +347,7 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
     if stage == SELECTION:
         return ["--dist=loadgroup", *arguments]
     if stage == COLLECT:
-        quiet = ("--verbosity=-1", "-o", "verbosity_test_cases=-2")
-        only = ("--collect-only", "--continue-on-collection-errors")
-        return [*arguments, *only, *quiet, "-n", "0"]
+        return ["-q", *arguments, "-n", "0"]
     options = [f"--inventory-stage={stage}", *arguments]
     if stage not in (PARALLEL, UNTIMED):
         # Last, to override the caller's -n: two clusters would disturb each other.

@@ -42,7 +42,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--inventory",
         type=Path,
         metavar="FILE",
-        help="write the tests of each stage of scripts/test to FILE",
+        help="only write the tests of each stage of scripts/test to FILE",
     )
     parser.addoption(
         "--inventory-stage",
@@ -87,13 +87,17 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if is_stage and collection_path not in _stage_paths(config) else None
 
 
-def pytest_collection_finish(session: pytest.Session) -> None:
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtestloop(session: pytest.Session) -> bool | None:
+    """Write the inventory instead of running tests, also if a module is broken."""
     file = session.config.getoption("--inventory")
-    if file is not None and session.config.getoption("--inventory-stage") is None:
-        inventory: dict[str, list[str]] = {}
-        for item in session.items:
-            inventory.setdefault(stage_of(item), []).append(item.nodeid)
-        file.write_text(json.dumps(inventory))
+    if file is None or session.config.getoption("--inventory-stage") is not None:
+        return None
+    inventory: dict[str, list[str]] = {}
+    for item in session.items:
+        inventory.setdefault(stage_of(item), []).append(item.nodeid)
+    file.write_text(json.dumps(inventory))
+    return True
 
 
 @pytest.hookimpl(tryfirst=True)  # Before xdist reads the group markers.

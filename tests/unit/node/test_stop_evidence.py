@@ -1,7 +1,5 @@
 """What a node sees after a stop or a monitor reaches the log."""
 
-from dataclasses import replace
-
 import pytest
 
 from clusterd.executor.inputs import AgentExited, Noticed
@@ -76,14 +74,7 @@ def test_stop_that_reports_a_degraded_resource_has_failed(status):
 def test_monitor_without_a_known_process_changes_the_guards_rule(monitor):
     world = harness.three()
     computer = world.computers[N1]
-    run = computer.run
-
-    def run_and_inspect(effect, wall):
-        exited = run(effect, wall)
-        is_start = effect.action == "start"
-        return replace(exited, evidence=Release.PROCESS) if is_start else exited
-
-    computer.run = run_and_inspect
+    computer.evidence = Release.PROCESS
     apply(world, APP.format(more=f"operations: {{monitor: {monitor}}}"))
     assert computer.leases[-1].exclusive["app"] == "process"
 

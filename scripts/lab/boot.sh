@@ -47,7 +47,7 @@ for directory; do
     read_only "$directory" ".$directory"
 done
 mkdir -p lab old
-mount --bind "$shared" lab
+mount --rbind "$shared" lab
 pivot_root . old
 umount -l old
 hostname "$name"

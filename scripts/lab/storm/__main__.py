@@ -15,8 +15,7 @@ from scripts.lab.cluster import ROOT
 from scripts.lab.rack import cgroup2_root
 from scripts.lab.storm.campaign import Campaign, Options
 from scripts.lab.storm.commands import COMMANDS, default_commands
-from scripts.lab.storm.faults import FAULTS
-from scripts.lab.storm.schedule import ROLES, Placement
+from scripts.lab.storm.schedule import ROLES, Placement, default_faults
 from scripts.lab.storm.workload import VOTERS
 
 
@@ -28,6 +27,8 @@ def main() -> int:
         parser.error(f"--package: {given.package} is not a file")
     if extra := {*(given.commands or ())} - {*default_commands(given.postgresql)}:
         parser.error(f"--commands: {', '.join(sorted(extra))} needs --postgresql")
+    if extra := {*(given.faults or ())} - {*default_faults(given.postgresql)}:
+        parser.error(f"--faults: {', '.join(sorted(extra))} needs --postgresql")
     if os.geteuid() != 0 or cgroup2_root() is None:
         sys.exit("the storm boots hosts with systemd, which needs root and cgroup v2")
     if not all(map(shutil.which, ("systemctl", "dbus-daemon"))):
@@ -41,7 +42,7 @@ def main() -> int:
             seed=given.seed,
             rounds=given.round or rounds,
             commands=given.commands or default_commands(given.postgresql),
-            faults=given.faults,
+            faults=given.faults or default_faults(given.postgresql),
             placement=given.placement,
             siege=given.siege,
             timing=given.timing,
@@ -66,6 +67,7 @@ def _build_package(directory: str) -> Path:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="scripts/storm", description=__doc__)
     add = parser.add_argument
+    faults = default_faults(has_postgres=True)
     add("--rounds", type=_positive, default=10, help="number of rounds (default: 10)")
     add("--seed", type=int, default=1, help="seed of the schedule (default: 1)")
     add(
@@ -95,10 +97,9 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--faults",
         "--blows",
-        type=_names_from(FAULTS),
-        default=tuple(FAULTS),
+        type=_names_from(faults),
         metavar="A,B",
-        help=f"faults to choose from: {', '.join(FAULTS)}",
+        help=f"faults to choose from: {', '.join(faults)}",
     )
     add(
         "--placement",

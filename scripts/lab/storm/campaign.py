@@ -17,9 +17,9 @@ from clusterd.api.client import ApiError
 from scripts.lab.host import LabError
 from scripts.lab.storm import schedule
 from scripts.lab.storm.commands import default_commands
-from scripts.lab.storm.faults import FAULTS
 from scripts.lab.storm.inspection import ViolationError, current_placement
 from scripts.lab.storm.rounds import RoundRunner
+from scripts.lab.storm.scenarios import run_scenario
 from scripts.lab.storm.schedule import Placement
 from scripts.lab.storm.site import Site, running_site
 from scripts.lab.testbed import wall_now
@@ -55,7 +55,8 @@ def replay_command(options: Options, number: int, placement: Placement) -> str:
         "placement": ",".join(placement[each] for each in schedule.ROLES),
         "commands": options.commands != default_commands(options.has_postgres)
         and ",".join(options.commands),
-        "faults": options.faults != tuple(FAULTS) and ",".join(options.faults),
+        "faults": options.faults != schedule.default_faults(options.has_postgres)
+        and ",".join(options.faults),
         "siege": options.siege or False,
         "timing": options.timing or False,
         "package": options.is_package_kept and options.package,
@@ -146,13 +147,14 @@ class Campaign:
                 options.seed, number, placement, options.commands, options.faults
             )
         )
-        title = (
-            f"round {number}: {plan.command}; {'; '.join(map(str, plan.injections))}"
-        )
+        title = f"round {number}: {plan}"
         runner.log(title)
         report = ""
         try:
-            runner.run(plan, f"v{self._passed + 1}")
+            if plan.command in schedule.SCENARIOS:
+                run_scenario(runner, plan)
+            else:
+                runner.run(plan, f"v{self._passed + 1}")
         except _ERRORS as error:
             _save_state(site)
             lines = [

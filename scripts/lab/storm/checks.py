@@ -15,6 +15,8 @@ from scripts.lab.storm.workload import (
     NODES,
     SECRET,
     SERVICE,
+    SLOW_ADDRESS,
+    SLOW_UNIT,
     VOTERS,
     Tree,
     value_at,
@@ -107,6 +109,8 @@ def expectations(state: Tree) -> list[Expectation]:
 
 
 def _activity(resource: Tree) -> str | None:
+    if resource["agent"].endswith(SLOW_UNIT):
+        return f"address {SLOW_ADDRESS}"
     params = resource["params"]
     match resource["agent"].rpartition(":")[2]:
         case "VIP":
@@ -266,6 +270,14 @@ def check_move(parent: str, destination: str, state: Tree, views: Views) -> list
     if destination in location(expectations(state), views, parent):
         return []
     return [f"not in effect: {parent} has not moved to {destination}"]
+
+
+def check_overrun(status: Tree, hosts: Sequence[str], destination: str) -> list[str]:
+    """Check a move of `slow` whose stop has timed out; `hosts` have its address."""
+    has_failed = any(each["resource"] == "slow" for each in status["failures"])
+    if list(hosts) == [destination] or (has_failed and status["health"] != "OK"):
+        return []
+    return [f"false OK: slow has not moved to {destination}, and no failure is shown"]
 
 
 def check_responses(

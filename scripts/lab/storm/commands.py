@@ -108,13 +108,14 @@ def _new_everything(context: Context) -> dict[str, object]:
     }
 
 
-def _apply_step(state: Tree, changes: Mapping[str, object]) -> Step:
+def apply_step(state: Tree, changes: Mapping[str, object]) -> Step:
+    """Return the `config apply` that makes these changes."""
     text = yaml.safe_dump(with_changes(state, changes)["config"], sort_keys=False)
     return Step(line=f"config apply {INPUT}", text=text, changes=changes)
 
 
 def _apply(changes: Changes) -> Steps:
-    return lambda context: [_apply_step(context.state, changes(context))]
+    return lambda context: [apply_step(context.state, changes(context))]
 
 
 def _roll_back(changes: Changes) -> Steps:
@@ -122,7 +123,7 @@ def _roll_back(changes: Changes) -> Steps:
         new = changes(context)
         old = {path: value_at(context.state, path) for path in new}
         line = f"config rollback {context.state['version']}"
-        return [_apply_step(context.state, new), Step(line=line, changes=old)]
+        return [apply_step(context.state, new), Step(line=line, changes=old)]
 
     return steps
 
@@ -202,8 +203,8 @@ def _add_group_member(context: Context) -> list[Step]:
         members: ["vip", "job", "app"],
     }
     return [
-        _apply_step(context.state, added),
-        _apply_step(context.state, {path: None, members: ["vip", "app"]}),
+        apply_step(context.state, added),
+        apply_step(context.state, {path: None, members: ["vip", "app"]}),
     ]
 
 
@@ -214,7 +215,7 @@ def _add_clone(context: Context) -> list[Step]:
         clone: {"resource": "cache"},
     }
     return [
-        _apply_step(context.state, added),
+        apply_step(context.state, added),
         Step(line="resource delete caches", changes={resource: None, clone: None}),
     ]
 
@@ -223,7 +224,7 @@ def _clone_and_unclone(context: Context) -> list[Step]:
     resource, clone = "config/resources/cache", "config/clones/caches"
     added = {resource: process_resource("cache", context.label)}
     return [
-        _apply_step(context.state, added),
+        apply_step(context.state, added),
         Step(
             line="clone create cache --name caches",
             changes={f"{clone}/resource": "cache"},
@@ -237,8 +238,8 @@ def _delete_and_restore(*paths: str) -> Steps:
     def steps(context: Context) -> list[Step]:
         old = {f"config/{p}": value_at(context.state["config"], p) for p in paths}
         return [
-            _apply_step(context.state, dict.fromkeys(old)),
-            _apply_step(context.state, old),
+            apply_step(context.state, dict.fromkeys(old)),
+            apply_step(context.state, old),
         ]
 
     return steps

@@ -109,7 +109,9 @@ def _pull_cable(host: Host, _: Host) -> Heal:
     return lambda: host.set_carrier(is_up=True)
 
 
-def _drop(hook: str, match: str) -> Inject:
+def drop_packets(hook: str, match: str) -> Inject:
+    """Return a fault that drops the packets that an nftables expression matches."""
+
     def inject(host: Host, peer: Host) -> Heal:
         rule = match.format(peer=peer.address, peers=_PEERS)
         _run(host, "nft", _FILTER.format(hook=hook, match=rule))
@@ -123,7 +125,7 @@ def _drop(hook: str, match: str) -> Inject:
 def _refuse_connections(host: Host, peer: Host) -> Heal:
     """Drop connection attempts to the peer port, and close the accepted connections."""
     match = f"tcp dport {_PEER_PORT} tcp flags & (syn | ack) == syn"
-    heal = _drop("input", match)(host, peer)
+    heal = drop_packets("input", match)(host, peer)
     # Needs CONFIG_INET_DIAG_DESTROY; without it, they stay open.
     _run(host, "ss", "--kill", "--tcp", f"sport = :{_PEER_PORT}")
     return heal
@@ -152,13 +154,14 @@ FAULTS = {
     "power-cut": Fault(_cut_power, Reach.ISOLATES),
     "cable-pulled": Fault(_pull_cable, Reach.ISOLATES),
     "black-hole": Fault(_black_hole, Reach.ISOLATES),
-    "drop-incoming": Fault(_drop("input", "ip saddr {peers}"), Reach.ISOLATES),
-    "drop-outgoing": Fault(_drop("output", "ip daddr {peers}"), Reach.ISOLATES),
-    "drop-from-peer": Fault(_drop("input", "ip saddr {peer}"), Reach.LINK),
-    "drop-to-peer": Fault(_drop("output", "ip daddr {peer}"), Reach.LINK),
+    "drop-incoming": Fault(drop_packets("input", "ip saddr {peers}"), Reach.ISOLATES),
+    "drop-outgoing": Fault(drop_packets("output", "ip daddr {peers}"), Reach.ISOLATES),
+    "drop-from-peer": Fault(drop_packets("input", "ip saddr {peer}"), Reach.LINK),
+    "drop-to-peer": Fault(drop_packets("output", "ip daddr {peer}"), Reach.LINK),
     "no-new-connections": Fault(_refuse_connections, Reach.SILENCES),
     "packet-loss": Fault(
-        _drop("input", "ip saddr {peers} numgen random mod 100 < 20"), Reach.SILENCES
+        drop_packets("input", "ip saddr {peers} numgen random mod 100 < 20"),
+        Reach.SILENCES,
     ),
     "daemon-killed": Fault(_kill("daemon"), Reach.SILENCES, is_instant=True),
     "daemon-frozen": Fault(_freeze("daemon"), Reach.ISOLATES),

@@ -39,8 +39,9 @@ def inspect(
         views = {h: v for h, v in site.observer.view().items() if h not in absent}
         healthy = {h: v for h, v in views.items() if h not in site.impaired}
         expected = checks.expectations(state)
+        down = {blocked, _address_without_primary(site, state)}
         expected = [
-            replace(each, hosts=frozenset()) if each.resource == blocked else each
+            replace(each, hosts=frozenset()) if each.resource in down else each
             for each in expected
         ]
         is_managed = not checks.in_maintenance(state)
@@ -64,6 +65,17 @@ def inspect(
     except ApiError as error:
         return [f"the API fails: {error}"]
     return found
+
+
+def _address_without_primary(site: Site, state: Tree) -> str | None:
+    """Return PostgreSQL's address resource if its promotion rightly waits.
+
+    One replica alone may lack commits that only the other has acknowledged.
+    """
+    available = checks.allowed_hosts(state, postgres.CLONE) - site.impaired
+    if site.postgres is None or len(available) > 1:
+        return None
+    return "pg-ip" if postgres.is_promotion_waiting(site.read("status")) else None
 
 
 def _watch_outage(site: Site, found: list[str], healthy: Views) -> None:
@@ -92,11 +104,10 @@ def _check_postgres(
     if len(allowed - site.impaired) < 2:
         return []  # A commit needs a replica.
     found = postgres.check_roles(database.roles(absent), allowed, site.impaired)
-    try:
-        if lost := database.lost_rows():
-            raise ViolationError(f"{lost} acknowledged rows are lost")
-    except OSError:
+    if (lost := database.lost_rows()) is None:
         return [*found, "not served: PostgreSQL refuses queries"]
+    if lost:
+        raise ViolationError(f"{lost} acknowledged rows are lost")
     return found if database.is_served else [*found, "not served: no row is written"]
 
 

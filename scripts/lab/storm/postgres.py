@@ -5,6 +5,7 @@ The roles and rows are read from the servers, in their own protocol.
 
 import contextlib
 import itertools
+import re
 import socket
 import struct
 import tempfile
@@ -13,9 +14,15 @@ import time
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
+import yaml
+
 from scripts.lab.address_observer import socket_in
+from scripts.lab.cluster import ROOT
+from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Rack, call
+from scripts.lab.storm.faults import Heal, drop_packets
 from scripts.lab.storm.workload import VOTERS, Tree
+from scripts.lab.waiting import wait_until
 
 CLONE, SERVER = "pg", "postgres"
 ADDRESS = f"{NETWORK}.60"
@@ -23,10 +30,14 @@ PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
 REBUILD_AFTER = 12.0
 """Seconds that a server gets to follow a new primary by itself."""
 _BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
+_EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
+_SLOW_LINK = "tcp sport 5432 limit rate over 20 kbytes/second"
+_MEGABYTE_OF_WAL = "SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20))"
+_BACKLOG_MEGABYTES = 8
+"""Minutes of work for the slow link, and less than `wal_keep_size`."""
 _PAUSE, _TIMEOUT = 0.1, 1.0
 _AS_POSTGRES = "cd /; runuser -u postgres --"
 _FIRST_PRIMARY = f"""
-install -d -o postgres /srv/pg
 {_AS_POSTGRES} {_BIN}/initdb --no-sync --auth=trust --wal-segsize=1 {_DATA}
 cat >>{_DATA}/postgresql.conf <<END
 listen_addresses = '*'
@@ -46,13 +57,15 @@ echo 'CREATE TABLE t (n int)' |
   ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA} -c synchronous_commit=local)
 """
 _OWN_SETTINGS = f"""
+ln -s /lab/pg/$(hostname) /srv/pg
+chown postgres /srv/pg/
 echo "primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
 connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'" \
 >/etc/storm-pg.conf
 """
 _CONTROL = f"{_AS_POSTGRES} {_BIN}/pg_ctl -D {_DATA} -l /srv/pg/log"
 COPY = f"""
-rm -rf {_DATA}; install -d -o postgres /srv/pg
+rm -rf {_DATA}
 {_AS_POSTGRES} {_BIN}/pg_basebackup -c fast -h SOURCE -D {_DATA}
 {_AS_POSTGRES} touch {_DATA}/standby.signal
 """
@@ -91,7 +104,8 @@ def add_to(config: Tree) -> None:
         "agent": "clusterd:VIP",
         "params": {"ip": ADDRESS, "prefix": "24"},
     }
-    config["clones"][CLONE] = {"resource": SERVER, "promotable": True, "notify": True}
+    (clone,) = yaml.safe_load(_EXAMPLE.read_text())["clones"].values()
+    config["clones"][CLONE] = clone | {"resource": SERVER}
     order = {"first": CLONE, "then": "pg-ip", "symmetrical": False}
     config["constraints"] |= {
         "colocation": [{"resource": "pg-ip", "with": CLONE, "with-role": "promoted"}],
@@ -120,6 +134,16 @@ def check_roles(
     return found
 
 
+def is_promotion_waiting(status: Tree) -> bool:
+    """Tell whether `status` says that the clone's promotion waits for replicas."""
+    return any(
+        each["kind"] != "lease"
+        and re.search(rf"\b({CLONE}|{SERVER})(?![\w-])", each["text"])
+        and re.search("promot|replica", each["text"])
+        for each in status.get("waits", ())
+    )
+
+
 class Postgres:
     """The three servers. A thread writes rows, and remembers the acknowledged ones."""
 
@@ -132,6 +156,13 @@ class Postgres:
         """The primary's timeline when each server last had a role, and the time."""
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._write, daemon=True)
+
+    def add_disks(self) -> None:
+        """Before the first boot, give each server a small file system of its own."""
+        for name in self._hosts:
+            (disk := self._rack.shared / "pg" / name).mkdir(parents=True)
+            mount = ("mount", "-t", "tmpfs", "-o", "size=192m,mode=755", "pg", disk)
+            call(*self._rack.on_switch, *mount)
 
     def start(self) -> None:
         """Create the servers, leave them stopped, and start the client."""
@@ -164,10 +195,39 @@ class Postgres:
                     (found[name],) = self._query(host.address, _ROLE)
         return found
 
-    def lost_rows(self) -> int:
-        """Count the acknowledged rows that the primary lacks. Raises OSError."""
+    def lost_rows(self, address: str = ADDRESS) -> int | None:
+        """Count the acknowledged rows that a server lacks; None if it is silent."""
         wanted = set(self.acknowledged)
-        return len(wanted - set(self._query(ADDRESS, "TABLE t")))
+        try:
+            return len(wanted - set(self._query(address, "TABLE t")))
+        except OSError:
+            return None
+
+    def delay_replica(self, name: str) -> Heal:
+        """Slow a replica's link, and give it a backlog. It keeps streaming."""
+        host = self._hosts[name]
+        heal = drop_packets("input", _SLOW_LINK)(host, host)
+        for _ in range(_BACKLOG_MEGABYTES):
+            with contextlib.suppress(OSError):  # The caller checks the lag.
+                self._query(ADDRESS, _MEGABYTE_OF_WAL)
+        return heal
+
+    def fill_disk(self, name: str) -> Heal:
+        """Fill the primary's disk, and use up its WAL segments until it crashes."""
+        host, ballast = self._hosts[name], f"/lab/pg/{name}/ballast"
+
+        def has_crashed() -> bool:
+            host.run("sh", "-c", f"! cat /dev/zero >>{ballast}")
+            try:
+                self._query(host.address, _MEGABYTE_OF_WAL)
+            except OSError as error:
+                return isinstance(error, ConnectionRefusedError)
+            return False
+
+        wait_until(
+            f"PostgreSQL on {name} exits", has_crashed, timeout=60, error=LabError
+        )
+        return host.path(ballast).unlink
 
     def diverged(self, allowed: Collection[str]) -> list[str]:
         """Return the servers that do not follow, and have missed a promotion.

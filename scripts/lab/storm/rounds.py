@@ -3,7 +3,7 @@
 import contextlib
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -49,26 +49,32 @@ class RoundRunner:
 
     def arrange(self, placement: Placement) -> None:
         """Wait for a new cluster, and move each role to its node."""
-        self._await_recovery("in the new cluster")
+        self.await_recovery("in the new cluster")
         for role, node in reversed(list(placement.items())):
             if current_placement(self.site)[role] != node:
                 verb = "cluster hand-over" if role == "coordinator" else f"move {role}"
                 self.site.ctl(f"{verb} {node} --yes --wait")
-                self._await_recovery(f"after `{verb} {node}`")
+                self.await_recovery(f"after `{verb} {node}`")
 
     def run(self, plan: Plan, label: str) -> None:
-        """Run a round. Raises ViolationError."""
+        """Run the round of a command. Raises ViolationError."""
+        state = self.site.committed()
+        context = Context(state=state, label=label, node=plan.node, other=plan.other)
+        steps = COMMANDS[plan.command].steps(context)
+        with self.checked_round(plan):
+            for index, step in enumerate(steps):
+                is_hit = index == int(plan.position * len(steps))
+                injections = plan.injections if is_hit else ()
+                if not self.run_step(step, plan.client, injections):
+                    self.run_step(step, plan.client)
+
+    @contextlib.contextmanager
+    def checked_round(self, plan: Plan) -> Iterator[None]:
+        """Begin a round; afterwards check the lost nodes and the reported health."""
         site, began = self.site, wall_now()
         site.fenced.clear()
         self.acknowledged_writes = 0
-        state = site.committed()
-        context = Context(state=state, label=label, node=plan.node, other=plan.other)
-        steps = COMMANDS[plan.command].steps(context)
-        for index, step in enumerate(steps):
-            is_hit = index == int(plan.position * len(steps))
-            injections = plan.injections if is_hit else ()
-            if not self._run_step(step, plan.client, injections):
-                self._run_step(step, plan.client, ())
+        yield
         history = site.read("history", since_wall=began, limit=1000)["entries"]
         lost = [each["node"] for each in history if each["kind"] == "node-lost"]
         silenced = silenced_nodes(plan.injections)
@@ -77,7 +83,7 @@ class RoundRunner:
         if site.read("status")["failures"]:
             # The round has passed. Its fail counts must not affect the next one.
             site.ctl("cleanup --yes --wait")
-            self._await_recovery("after cleanup")
+            self.await_recovery("after cleanup")
         await_clean(
             site,
             "after the round",
@@ -85,7 +91,9 @@ class RoundRunner:
             timeout=self.timeout,
         )
 
-    def _run_step(self, step: Step, client: str, faults: Sequence[Injection]) -> bool:
+    def run_step(
+        self, step: Step, client: str, faults: Sequence[Injection] = ()
+    ) -> bool:
         """Run a step and check its outcome; return whether it has taken effect."""
         site = self.site
         before, views = site.committed(), site.observer.view()
@@ -121,7 +129,7 @@ class RoundRunner:
                 f"`{step.line}` fails without a fault: {command.output}"
             )
         site.is_rotating = step.rotates_ca and not command.is_acknowledged()
-        self._await_recovery(
+        self.await_recovery(
             f"after `{step.line}`", check_step, HOLD_SECONDS if faults else 0.0
         )
         if writes:
@@ -140,7 +148,7 @@ class RoundRunner:
         check: Check,
     ) -> None:
         """Start the command, and inject and heal the faults."""
-        early = {each: self._inject(each) for each in faults if each.delay < 0}
+        early = {each: self.inject(each) for each in faults if each.delay < 0}
         command.start()
         if not writes:
             return
@@ -148,7 +156,7 @@ class RoundRunner:
 
         def run_fault(fault: Injection) -> Heal | None:
             time.sleep(max(0.0, fault.delay))
-            heal = early.get(fault) or self._inject(fault)
+            heal = early.get(fault) or self.inject(fault)
             if fault.duration is None:
                 return heal
             time.sleep(fault.duration)
@@ -165,7 +173,8 @@ class RoundRunner:
         for heal in lasting.values():
             heal()
 
-    def _inject(self, injection: Injection) -> Heal:
+    def inject(self, injection: Injection) -> Heal:
+        """Begin a fault now, and return the function that heals it."""
         site, fault = self.site, FAULTS[injection.fault]
         self.log(f"inject: {injection}")
         if fault.reach is not Reach.NONE:
@@ -223,9 +232,11 @@ class RoundRunner:
             return nodes[injection.node]["state"] in ("lost", "offline")
         return False
 
-    def _await_recovery(
+    def await_recovery(
         self, when: str, check: Check = lambda *_: [], hold: float = 0.0
     ) -> None:
+        """Power on the fenced nodes, and wait until all checks pass."""
+
         def problems() -> list[str]:
             for node in self.site.fenced:
                 self.site.hosts[node].power_on()

@@ -2,7 +2,7 @@
 
 import random
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from scripts.lab.storm.commands import COMMANDS
 from scripts.lab.storm.faults import FAULTS, Reach
@@ -13,6 +13,32 @@ ROLES = ("coordinator", "office", "web", "dbs")
 instance. The roles `voter` and `any` stand for a random node."""
 Placement = Mapping[str, str]
 """The node of each of `ROLES`."""
+
+
+@dataclass(frozen=True, slots=True)
+class Scenario:
+    """The role of a scenario's node, and the faults of which one isolates that node."""
+
+    subject: str
+    losses: tuple[str, ...] = ()
+
+
+_ISOLATIONS = ("black-hole", "cable-pulled")
+SCENARIOS = {
+    "stop-overruns-isolated": Scenario("voter", _ISOLATIONS),
+    "replica-lags-alone": Scenario("pg", ("power-cut", *_ISOLATIONS)),
+    "data-disk-full": Scenario("pg"),
+    "stop-overruns": Scenario("voter"),
+    "replica-lags": Scenario("pg", ("power-cut", *_ISOLATIONS)),
+}
+"""The faults of `scenarios.py`. They take turns, because chance would skip some."""
+FIRST_SCENARIO_ROUND, SCENARIO_PERIOD = 5, 3
+
+
+def default_faults(has_postgres: bool) -> tuple[str, ...]:  # noqa: FBT001
+    """Return the faults and scenarios that a storm can use."""
+    possible = (k for k, v in SCENARIOS.items() if has_postgres or v.subject != "pg")
+    return (*FAULTS, *possible)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,7 +71,8 @@ class Injection:
 class Plan:
     """A round: `command` concerns `node` and `other`, and is typed on `client`.
 
-    `position`, from 0 to 1, selects the step that the faults hit.
+    `position`, from 0 to 1, selects the step that the faults hit. In a scenario,
+    `command` is its name, and `position` selects a variant.
     """
 
     command: str
@@ -53,7 +80,12 @@ class Plan:
     other: str
     client: str
     position: float
-    injections: tuple[Injection, ...]
+    injections: tuple[Injection, ...] = ()
+
+    def __str__(self) -> str:
+        """Describe it for a report."""
+        where = f" on {self.node}" if self.command in SCENARIOS else ""
+        return "; ".join([f"{self.command}{where}", *map(str, self.injections)])
 
 
 def draw(
@@ -72,10 +104,22 @@ def draw(
     def node_of(role: str) -> str:
         return placement.get(role, pick(NODES if role == "any" else VOTERS))
 
-    command = rng.choice(commands)
-    node = node_of(COMMANDS[command].subject)
+    scenario = _scenario_of(number, faults)
+    command = scenario or rng.choice(commands)
+    node = node_of((SCENARIOS[command] if scenario else COMMANDS[command]).subject)
     other = pick([each for each in VOTERS if each != node])
     client, position = pick(VOTERS), rng.random()
+    plan = Plan(
+        command=command, node=node, other=other, client=client, position=position
+    )
+    if scenario:
+        if not (losses := SCENARIOS[scenario].losses):
+            return plan
+        loss = Injection(
+            fault=rng.choice(losses), node=node, peer=other, delay=0.0, duration=None
+        )
+        return replace(plan, injections=(loss,))
+    faults = [each for each in faults if each in FAULTS]
     names = [rng.choice(faults) for _ in range(rng.choice((1, 1, 1, 2)))]
     # Faults with a fixed role choose their nodes first.
     names.sort(key=lambda name: not FAULTS[name].role)
@@ -101,14 +145,16 @@ def draw(
                 duration=None if lasts else duration,
             )
         )
-    return Plan(
-        command=command,
-        node=node,
-        other=other,
-        client=client,
-        position=position,
-        injections=tuple(injections),
-    )
+    return replace(plan, injections=tuple(injections))
+
+
+def _scenario_of(number: int, faults: Sequence[str]) -> str | None:
+    """Return the scenario whose turn it is in this round, if it is among `faults`."""
+    if SCENARIOS.keys() >= set(faults):
+        return faults[(number - 1) % len(faults)]
+    turn, offset = divmod(number - FIRST_SCENARIO_ROUND, SCENARIO_PERIOD)
+    name = list(SCENARIOS)[turn % len(SCENARIOS)]
+    return name if turn >= 0 and not offset and name in faults else None
 
 
 def siege(seconds: float) -> Plan:

@@ -160,7 +160,8 @@ class Site:
     def rebuild_postgres(self, node: str) -> None:
         """Bring back a server as the how-to describes."""
         self.ctl(f"resource ban {postgres.CLONE} {node} --yes --no-wait")
-        self.ctl("wait", may_fail=True)
+        # A stop that keeps failing is repeated, so the cluster may never be idle.
+        self.ctl("wait --timeout=30s", may_fail=True)
         script = postgres.COPY.replace("SOURCE", postgres.ADDRESS)
         self.hosts[node].run("sh", "-ec", script)
         self.ctl(f"cleanup {postgres.CLONE} --yes --wait", may_fail=True)
@@ -180,8 +181,10 @@ class Site:
         """Boot the hosts and install the package on them."""
         shared = self.rack.shared
         shutil.copy(package, shared / "clusterd.deb")
+        unit = f"{workload.SLOW_UNIT}.service"
         files = {
             workload.SERVICE.split()[-1]: Path(__file__).with_name("service.py"),
+            f"/etc/systemd/system/{unit}": Path(__file__).with_name(unit),
             "/usr/sbin/fence_lab": power_switch.AGENT,
         }
         for path, source in files.items():
@@ -190,6 +193,7 @@ class Site:
             shutil.copy(source, target)
         if self.postgres:
             postgres.add_agent(shared / "image")
+            self.postgres.add_disks()
         (shared / "install").write_text(
             f"echo 'd {workload.DATABASES}' >/etc/tmpfiles.d/storm.conf\n"
         )

@@ -339,3 +339,36 @@ def test_postgresql_needs_one_primary_and_its_replicas(roles, impaired, violatio
     found = postgres.check_roles(roles, ("n1", "n2"), impaired)
 
     assert [each.endswith(violation) for each in found] == [True] * bool(violation)
+
+
+@pytest.mark.parametrize(
+    ("holders", "failed", "health", "is_right"),
+    [
+        (["n2"], [], "OK", True),
+        (["n1"], ["slow"], "FAILED", True),
+        (["n1"], ["slow"], "OK", False),
+        (["n1"], ["app"], "DEGRADED", False),
+        ([], [], "OK", False),
+    ],
+)
+def test_stop_that_overruns_must_end_in_a_move_or_a_reported_failure(
+    holders, failed, health, is_right
+):
+    status = {"health": health, "failures": [{"resource": each} for each in failed]}
+
+    assert (checks.check_overrun(status, holders, "n2") == []) == is_right
+
+
+@pytest.mark.parametrize(
+    ("kind", "text", "is_waiting"),
+    [
+        ("confirmation", "pg is not promoted: 1 of 2 replicas are present", True),
+        ("lease", "postgres may still be promoted on n1", False),
+        ("confirmation", "pg-ip waits for a promotion", False),
+        ("confirmation", "dbs is not promoted", False),
+    ],
+)
+def test_only_a_wait_for_replicas_excuses_a_missing_primary(kind, text, is_waiting):
+    status = {"waits": [{"kind": kind, "node": "n1", "text": text}]}
+
+    assert postgres.is_promotion_waiting(status) == is_waiting

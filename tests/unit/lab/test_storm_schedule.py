@@ -1,11 +1,13 @@
 """The storm's rounds are reproducible and independent of each other."""
 
+from collections import Counter
+
 import pytest
 
 from scripts.lab.storm import checks
 from scripts.lab.storm.commands import COMMANDS, Context
 from scripts.lab.storm.faults import FAULTS, Reach
-from scripts.lab.storm.schedule import ROLES, draw
+from scripts.lab.storm.schedule import ROLES, SCENARIOS, default_faults, draw
 from scripts.lab.storm.workload import first_configuration, with_changes
 
 PLACEMENT = dict(zip(ROLES, ("n1", "n2", "n3", "n2"), strict=True))
@@ -40,6 +42,37 @@ def test_many_rounds_draw_every_command_and_fault():
 
     assert {each.command for each in found} == set(COMMANDS)
     assert {e.fault for plan in found for e in plan.injections} == set(FAULTS)
+
+
+def names(numbers, faults):
+    placement = {**PLACEMENT, "pg": "n1"}
+    return [draw(1, e, placement, list(COMMANDS), faults).command for e in numbers]
+
+
+def test_fifty_rounds_with_postgresql_run_each_scenario_three_times():
+    counts = Counter(names(range(1, 51), default_faults(has_postgres=True)))
+
+    assert min(counts[each] for each in SCENARIOS) == 3
+
+
+def test_scenarios_change_none_of_the_first_four_rounds():
+    faults = default_faults(has_postgres=True)
+
+    found = [draw(1, e, PLACEMENT, list(COMMANDS), faults) for e in range(1, 5)]
+
+    assert found == plans(1, range(1, 5))
+
+
+def test_storm_without_postgresql_runs_only_the_scenarios_that_need_none():
+    found = set(names(range(1, 51), default_faults(has_postgres=False)))
+
+    assert found & set(SCENARIOS) == {"stop-overruns", "stop-overruns-isolated"}
+
+
+def test_scenarios_fill_all_rounds_if_no_other_fault_is_chosen():
+    chosen = ["data-disk-full", "replica-lags"]
+
+    assert names(range(1, 5), chosen) == chosen * 2
 
 
 def test_faults_hit_different_nodes_and_last_only_while_a_majority_works():

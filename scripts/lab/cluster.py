@@ -89,9 +89,14 @@ class Cluster:
             self._await(node, process)
 
     def kill_and_restart(self, hosts: Sequence[Host]) -> None:
-        """Kill the daemons of `hosts`, if they run, and start them again.
+        """Kill the daemons of `hosts`, if they run, and start them again."""
+        self.kill(hosts)
+        self.start_all(hosts)
 
-        Like systemd, wait for their exit first: until then they lock the Raft log.
+    def kill(self, hosts: Sequence[Host]) -> None:
+        """Kill the daemons of `hosts`, if they run.
+
+        Like systemd, wait for their exit: until then they lock and write the Raft log.
         """
         killed = [(node, [str(pid) for pid in node.pids(DAEMON)]) for node in hosts]
         for node, pids in killed:
@@ -103,7 +108,6 @@ class Cluster:
             interval=0.01,
             error=LabError,
         )
-        self.start_all(hosts)
 
     def _await(self, node: Host, process: subprocess.Popen[bytes]) -> None:
         socket_path = self._socket_path(node)

@@ -223,7 +223,7 @@ def test_start_runs_once_if_the_coordinator_is_killed_during_it(
 
     site.apply(document)
     site.wait("a running start", starts.exists)
-    coordinator.send_signal(SIGKILL, DAEMON)
+    site.cluster.kill([coordinator])
     site.wait("another coordinator", lambda: _has_other_coordinator(site, coordinator))
     site.start(coordinator)
     site.wait_until_healthy()
@@ -330,7 +330,7 @@ def test_cloned_data_directory_is_rejected_and_the_original_continues(
 def test_node_with_corrupt_log_rejoins_by_the_steps_in_the_error(site: Site) -> None:
     node, member = site.nodes[1], site.nodes[0]
     site.move_vip(node)
-    node.send_signal(SIGKILL, DAEMON)
+    site.cluster.kill([node])
     log = node_root(node) / "var/lib/clusterd/log.db"
     log.write_bytes(log.read_bytes()[:5000])
 

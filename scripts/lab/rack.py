@@ -11,11 +11,12 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
 from scripts.lab.host import LabError
+from scripts.lab.waiting import wait_until
 
 NETWORK = "203.0.113"
 NETWORK6 = "2001:db8:"
@@ -39,17 +40,6 @@ def call(*command: object, timeout: float = 60.0) -> str:
         line = " ".join(map(str, command))
         raise LabError(f"{line}: exit {done.returncode}: {done.stderr}{done.stdout}")
     return done.stdout
-
-
-def wait_until(
-    what: str, condition: Callable[[], object], timeout: float, period: float = 0.1
-) -> None:
-    """Poll until `condition` holds. Raises LabError after `timeout` seconds."""
-    deadline = time.monotonic() + timeout
-    while not condition():
-        if time.monotonic() > deadline:
-            raise LabError(f"not within {timeout:g} s: {what}")
-        time.sleep(period)
 
 
 def cgroup2_root() -> Path | None:
@@ -228,7 +218,12 @@ class Host:
     def await_boot(self) -> None:
         """Wait until systemd has started all enabled units."""
         bus = "/run/dbus/system_bus_socket"
-        wait_until(f"{self.name} boots", lambda: self.path(bus).exists(), 60)
+        wait_until(
+            f"{self.name} boots",
+            lambda: self.path(bus).exists(),
+            timeout=60,
+            error=LabError,
+        )
         self.run("systemctl", "start", "multi-user.target")
 
     def close(self) -> None:
@@ -328,6 +323,8 @@ def _remove_cgroup(cgroup: Path) -> None:
         return
     (cgroup / "cgroup.kill").write_text("1")
     events = cgroup / "cgroup.events"
-    wait_until(f"{cgroup} empties", lambda: "populated 0" in events.read_text(), 30)
+    wait_until(
+        f"{cgroup} empties", lambda: "populated 0" in events.read_text(), error=LabError
+    )
     for directory, _, _ in os.walk(cgroup, topdown=False):
         Path(directory).rmdir()

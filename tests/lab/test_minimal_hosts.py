@@ -11,7 +11,8 @@ import pytest
 
 from scripts.debian_root import CACHE, bootstrap
 from scripts.lab.cluster import ROOT
-from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root, wait_until
+from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
+from scripts.lab.waiting import wait_until
 from tests.lab.debian import can_install_packages, index_repository
 from tests.lab.tutorial import blocks, split_prompt
 from tests.source_tree import copy_source
@@ -103,7 +104,7 @@ def await_servers(rack, hosts):
         servers = re.findall(r"served by (\w+)", pages)
         return len(servers) == 6 and set(servers) == {each.name for each in hosts}
 
-    wait_until("every host serves the page", is_served, TIMEOUT, period=1.0)
+    wait_until("every host serves the page", is_served, timeout=TIMEOUT, interval=1.0)
 
 
 @pytest.mark.parametrize(

@@ -17,8 +17,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from scripts.lab.rack import NETWORK, Rack, cgroup2_root, wait_until
+from scripts.lab.rack import NETWORK, Rack, cgroup2_root
 from scripts.lab.traffic import Traffic
+from scripts.lab.waiting import wait_until
 from tests.lab.systemd_host import can_boot_systemd
 from tests.lab.test_rolling_upgrade import PORT, REQUEST_TIMEOUT, SERVER
 
@@ -131,7 +132,12 @@ def form(hosts):
         nodes = json.loads(first.run("clusterctl", "node", "list", "-ojson"))["items"]
         return [each["state"] for each in nodes]
 
-    wait_until("all are online", lambda: states() == ["online"] * len(hosts), 60, 0.5)
+    wait_until(
+        "all are online",
+        lambda: states() == ["online"] * len(hosts),
+        timeout=60,
+        interval=0.5,
+    )
     first.run("clusterctl", "config", "apply", "/lab/cluster.yaml", "--yes", "--wait")
 
 
@@ -165,7 +171,7 @@ def test_broken_build_halts_and_a_good_one_loses_no_request(tmp_path):
         form(hosts)
         traffic = start_traffic(remote)
         cleanup.callback(traffic.stop)
-        wait_until("requests succeed", lambda: traffic.is_served(0.0), 60)
+        wait_until("requests succeed", lambda: traffic.is_served(0.0), timeout=60)
         start, pids = time.clock_gettime(time.CLOCK_BOOTTIME), resource_pids(hosts)
         assert len(pids[remote.name]) == 1
         assert attempt(first, "clusterctl cluster upgrade")[0] == 0
@@ -205,6 +211,6 @@ def test_broken_build_halts_and_a_good_one_loses_no_request(tmp_path):
         ))  # fmt: skip
         holder.cut_off()
         cut = time.clock_gettime(time.CLOCK_BOOTTIME)
-        wait_until("another node serves", lambda: traffic.is_served(cut), 60)
+        wait_until("another node serves", lambda: traffic.is_served(cut), timeout=60)
         assert resource_pids([holder]) == {holder.name: []}
         assert VIP not in holder.run("ip", "address")

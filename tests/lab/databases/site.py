@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from scripts.lab.host import LabError
-from scripts.lab.rack import call, wait_until
+from scripts.lab.rack import call
 from scripts.lab.topology import VIP
+from scripts.lab.waiting import wait_until
 from tests.lab.howto.debian_cluster import debian_hosts
 from tests.lab.howto.page import TIMEOUT, shell
 
@@ -82,7 +83,13 @@ class Site:
     def repair(self):
         """Rebuild the servers that do not come back as replicas."""
         with contextlib.suppress(LabError):
-            wait_until("the replicas", self._has_settled, REJOIN_SECONDS, 1.0)
+            wait_until(
+                "the replicas",
+                self._has_settled,
+                timeout=REJOIN_SECONDS,
+                interval=1.0,
+                error=LabError,
+            )
         self.await_service()
         self._wait("one host with the address", self.primary)
         for host in self.others(self.primary()):
@@ -149,7 +156,7 @@ class Site:
 
     def _wait(self, what, condition):
         try:
-            wait_until(what, condition, TIMEOUT, 0.5)
+            wait_until(what, condition, timeout=TIMEOUT, interval=0.5, error=LabError)
         except LabError as error:
             alive = next(each for each in self.hosts.rack.hosts if each.pid is not None)
             error.add_note(self.manager.describe(self.entry(alive)))
@@ -169,7 +176,12 @@ def reboot(site):
     boots = len(primary.resets)
     with contextlib.suppress(LabError):  # The reboot may end the command.
         primary.run("systemctl", "reboot")
-    wait_until("the reboot", lambda: len(primary.resets) > boots, TIMEOUT)
+    wait_until(
+        "the reboot",
+        lambda: len(primary.resets) > boots,
+        timeout=TIMEOUT,
+        error=LabError,
+    )
     primary.await_boot()
     site.await_service()
 

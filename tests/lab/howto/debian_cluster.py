@@ -13,10 +13,11 @@ from pathlib import Path
 import clusterd
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import ROOT
-from scripts.lab.rack import Rack, call, wait_until
+from scripts.lab.rack import Rack, call
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import NETWORK, VIP
 from scripts.lab.traffic import Traffic, outage
+from scripts.lab.waiting import wait_until
 from tests.lab.howto.page import TIMEOUT, shell
 
 WATCH_SECONDS = 5.0
@@ -131,7 +132,7 @@ class DebianCluster(DebianHosts):
         wait_until(
             "one host serves the VIP",
             lambda: self.traffic.is_served(since) and len(self.holders.now) == 1,
-            TIMEOUT,
+            timeout=TIMEOUT,
         )
 
 

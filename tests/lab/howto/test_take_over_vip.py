@@ -7,8 +7,8 @@ import sys
 import pytest
 
 from scripts.lab.cluster import ROOT
-from scripts.lab.rack import wait_until
 from scripts.lab.topology import VIP
+from scripts.lab.waiting import wait_until
 from tests.lab.howto.debian_cluster import (
     COROSYNC_UP,
     corosync_setup,
@@ -87,7 +87,7 @@ def _start_keepalived(cluster):
         text = KEEPALIVED.format(priority=priority, address=VIP)
         script = _write("/etc/keepalived/keepalived.conf", text)
         shell(host, f"{script}systemctl enable --now keepalived")
-    wait_until("n1 is master", lambda: cluster.holders.now == ("n1",), TIMEOUT)
+    wait_until("n1 is master", lambda: cluster.holders.now == ("n1",), timeout=TIMEOUT)
 
 
 def test_address_of_pacemaker_is_taken_over_in_place(tmp_path):

@@ -14,7 +14,8 @@ from pathlib import Path
 import clusterd
 from clusterd.api.client import ApiError, LocalClient
 from scripts.lab.host import LabError
-from scripts.lab.rack import Rack, wait_until
+from scripts.lab.rack import Rack
+from scripts.lab.waiting import wait_until
 from tests.lab.matrix import observer
 from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
 
@@ -129,7 +130,12 @@ class Scenario:
         for host in self.rack.hosts[1:]:
             token = json.loads(ctl("clusterctl", "cluster", "token", "-o", "json"))
             host.run("clusterctl", "cluster", "join", token["token"])
-        wait_until("all nodes online", lambda: not self._unsettled(), TIMEOUT)
+        wait_until(
+            "all nodes online",
+            lambda: not self._unsettled(),
+            timeout=TIMEOUT,
+            error=LabError,
+        )
 
     def start_by_hand(self, host):
         """Start all kinds from one login session, without the cluster."""
@@ -159,7 +165,12 @@ class Scenario:
             others = [host for host in self.rack.hosts if host is not self.victim]
             if self.watchdog and fault.startswith("daemon-"):
                 # The reset repairs the fault, so the victim may get resources again.
-                wait_until("the watchdog fires", lambda: self.victim.resets, TIMEOUT)
+                wait_until(
+                    "the watchdog fires",
+                    lambda: self.victim.resets,
+                    timeout=TIMEOUT,
+                    error=LabError,
+                )
                 others = self.rack.hosts
             movable = [
                 kind
@@ -216,7 +227,9 @@ class Scenario:
             return not missing
 
         with contextlib.suppress(LabError):
-            wait_until(problem, are_all_seen, TIMEOUT, period=0.5)
+            wait_until(
+                problem, are_all_seen, timeout=TIMEOUT, interval=0.5, error=LabError
+            )
         for kind, name in missing:
             self.outcome.problems[kind.name].append(f"{name} {problem}")
 
@@ -283,7 +296,12 @@ class Scenario:
             case "reboot":
                 with contextlib.suppress(LabError):  # The reboot may end the command.
                     victim.run("systemctl", "reboot")
-                wait_until("the reboot", lambda: victim.resets, 2 * TIMEOUT)
+                wait_until(
+                    "the reboot",
+                    lambda: victim.resets,
+                    timeout=2 * TIMEOUT,
+                    error=LabError,
+                )
         return lambda: None
 
     def _kill_guard(self):
@@ -330,7 +348,13 @@ class Scenario:
 
     def _await_settled(self, when):
         try:
-            wait_until(when, lambda: not self._unsettled(), TIMEOUT, period=0.5)
+            wait_until(
+                when,
+                lambda: not self._unsettled(),
+                timeout=TIMEOUT,
+                interval=0.5,
+                error=LabError,
+            )
         except LabError:
             self.outcome.cluster_problems.append(f"{when}: {self._unsettled()}")
 

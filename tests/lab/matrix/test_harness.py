@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.host import LabError
-from scripts.lab.rack import call, wait_until
+from scripts.lab.rack import call
+from scripts.lab.waiting import wait_until
 from tests.lab.matrix.kinds import KINDS
 from tests.lab.matrix.scenario import booted
 
@@ -63,7 +64,7 @@ def test_reboot_keeps_the_disk_and_leaves_this_machine_alone(scenario):
 
     with contextlib.suppress(LabError):  # The reboot may end the command.
         host.run("systemctl", "reboot")
-    wait_until("the reboot", lambda: host.resets == ["reboot"], 60)
+    wait_until("the reboot", lambda: host.resets == ["reboot"], timeout=60)
     host.await_boot()
 
     assert host.run(*boot_id) != first_boot

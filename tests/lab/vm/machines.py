@@ -12,7 +12,8 @@ from pathlib import Path
 
 from scripts.lab.address_observer import socket_in
 from scripts.lab.power_switch import DONE, OFF
-from scripts.lab.rack import NETWORK, Rack, call, wait_until
+from scripts.lab.rack import NETWORK, Rack, call
+from scripts.lab.waiting import wait_until
 
 BASE = "/var/cache/clusterd-vm"
 CLIENT = "n4"
@@ -108,7 +109,9 @@ class Machine:
             done = subprocess.run(command, input=b"", capture_output=True, check=False)
             return done.returncode == 0
 
-        wait_until(f"the boot of {self.name}", has_booted, BOOT_SECONDS, 10.0)
+        wait_until(
+            f"the boot of {self.name}", has_booted, timeout=BOOT_SECONDS, interval=10.0
+        )
 
     def cut_off(self):
         """Drop all frames between this machine and the others."""

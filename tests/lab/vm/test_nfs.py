@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from scripts.lab.cluster import ROOT
-from scripts.lab.rack import wait_until
+from scripts.lab.waiting import wait_until
 from tests.lab.debian import clusterd_package
 from tests.lab.howto.page import follow, section
 from tests.lab.vm.machines import CLIENT, virtual_machines
@@ -81,10 +81,15 @@ class Site:
 
         for each in self.servers:
             each.await_boot()
-        wait_until("status OK", is_whole, TIMEOUT, 3.0)
+        wait_until("status OK", is_whole, timeout=TIMEOUT, interval=3.0)
         # The handler runs on the other node just before DRBD reports the new state.
         server, wanted = self.server(), "ds:UpToDate/UpToDate"
-        wait_until(wanted, lambda: wanted in server.run("cat /proc/drbd"), 60.0, 2.0)
+        wait_until(
+            wanted,
+            lambda: wanted in server.run("cat /proc/drbd"),
+            timeout=60.0,
+            interval=2.0,
+        )
 
     def server(self):
         """Return the only machine that has the file system mounted."""
@@ -98,7 +103,12 @@ class Site:
 
     def await_service(self):
         count = len(self._writes())
-        wait_until("writes", lambda: len(self._writes()) > count + 10, TIMEOUT, 5.0)
+        wait_until(
+            "writes",
+            lambda: len(self._writes()) > count + 10,
+            timeout=TIMEOUT,
+            interval=5.0,
+        )
 
     def check(self, what):
         """Compare the acknowledged writes with the disk, and print the outage."""
@@ -134,7 +144,9 @@ def _power_cut(site):
 def _partition(site):
     server = site.server()
     server.cut_off()
-    wait_until("fencing", lambda: server.name in site.hypervisor.fenced, TIMEOUT)
+    wait_until(
+        "fencing", lambda: server.name in site.hypervisor.fenced, timeout=TIMEOUT
+    )
     server.reconnect()
 
 

@@ -12,8 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root, wait_until
+from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
 from scripts.lab.testbed import boot_now
+from scripts.lab.waiting import wait_until
 from tests.compat.release import LATEST, released_package
 from tests.lab.debian import can_install_packages, clusterd_package, download_repository
 from tests.lab.howto.debian_cluster import Entry, SwitchTraffic
@@ -100,7 +101,9 @@ class Site:
             " clusterctl status; exit 1",
         )
         since = boot_now()
-        wait_until("requests succeed", lambda: self.traffic.is_served(since), TIMEOUT)
+        wait_until(
+            "requests succeed", lambda: self.traffic.is_served(since), timeout=TIMEOUT
+        )
 
     def resource_pids(self):
         """Return the PIDs of the web server and of HAProxy's master on each member."""
@@ -292,7 +295,7 @@ def test_routine_commands_leave_the_daemon_and_the_resources_alone(site):
         wait_until(
             "the filter is back",
             lambda: "clusterd" in shell(host, "nft list tables"),
-            30,
+            timeout=30,
         )
         assert daemon_pid(host) == before
         shell(host, "clusterctl node reload")

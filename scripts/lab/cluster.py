@@ -307,7 +307,7 @@ class Cluster:
         return LocalClient(str(self._socket_path(node)))
 
     def _socket_path(self, node: Host) -> Path:
-        return Path(f"/proc/{node.pid}/root") / API_SOCKET
+        return node.path(f"/{API_SOCKET}")
 
 
 def _has_live_thread(node: Host, pids: Sequence[str]) -> bool:

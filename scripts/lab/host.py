@@ -13,6 +13,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Protocol
 
 BOOT_SECONDS = 5.0
 
@@ -53,8 +54,47 @@ class LabError(Exception):
     """A lab operation failed or timed out."""
 
 
+class Machine(Protocol):
+    """What this module's hosts and those of `rack.py` have in common."""
+
+    name: str
+    address: str
+    pid: int | None
+    """Process 1 as seen from outside; None without power."""
+
+    @property
+    def is_up(self) -> bool:
+        """Tell whether the host has power."""
+        return self.pid is not None
+
+    def path(self, inside: str) -> Path:
+        """Return the path by which a file of the running host is reached."""
+        return Path(f"/proc/{self.pid}/root{inside}")
+
+    def nsenter_command(self) -> list[str]:
+        """Return the command prefix that enters the host."""
+
+    def power_on(self) -> None:
+        """Boot from the host's disk, and connect it to the switch."""
+
+    def power_off(self) -> None:
+        """Cut the power: no packet leaves the host, and only its disk survives."""
+
+    def cut_off(self) -> None:
+        """Drop all frames at the switch; the carrier stays up."""
+
+    def reconnect(self) -> None:
+        """End `cut_off`."""
+
+    def pull_cable(self) -> None:
+        """Take the link down; the host loses carrier immediately."""
+
+    def plug_cable(self) -> None:
+        """End `pull_cable`."""
+
+
 @dataclass
-class Host:
+class Host(Machine):
     """One host. `switch_pid` is a process in the bridge's network namespace."""
 
     name: str
@@ -69,11 +109,6 @@ class Host:
     _children: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
     @property
-    def is_up(self) -> bool:
-        """Tell whether the host has power."""
-        return self.pid is not None
-
-    @property
     def outer_pid(self) -> int | None:
         """The PID, outside the host, whose exit kills the host."""
         return None if self._outer is None else self._outer.pid
@@ -86,7 +121,7 @@ class Host:
     def _second_port(self) -> str:
         return f"q{self.number}"
 
-    def boot(self) -> None:
+    def power_on(self) -> None:
         """Start the host and connect it to the switch."""
         self.disk.mkdir(parents=True, exist_ok=True)
         booted = self.disk / "booted"
@@ -130,7 +165,7 @@ class Host:
         self._on_switch("set", port, "master", bridge)
         self._on_switch("set", port, "up")
 
-    def power_cut(self) -> None:
+    def power_off(self) -> None:
         """Remove the switch ports, then kill all processes."""
         if self.pid is None:
             return
@@ -161,11 +196,11 @@ class Host:
         """Bring the link up again."""
         self._on_switch("set", self._port, "up")
 
-    def black_hole(self, *, second: bool = False) -> None:
+    def cut_off(self, *, second: bool = False) -> None:
         """Drop all packets at the switch, without loss of carrier."""
         self._bridge_state("0", self._second_port if second else self._port)
 
-    def end_black_hole(self, *, second: bool = False) -> None:
+    def reconnect(self, *, second: bool = False) -> None:
         """Let the switch forward again."""
         self._bridge_state("3", self._second_port if second else self._port)
 

@@ -89,12 +89,12 @@ class PowerSwitch(FenceServer):
             return DONE if node.is_up else OFF
         if action in ("off", "reboot"):
             self.on_cut(node.name)
-            node.power_cut()
+            node.power_off()
         if action in ("on", "reboot"):
             self._boot(node)
         return DONE
 
     def _boot(self, node: Host) -> None:
         if not node.is_up:
-            node.boot()
+            node.power_on()
             self._cluster.launch(node)

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Self
 
-from scripts.lab.host import LabError
+from scripts.lab.host import LabError, Machine
 from scripts.lab.waiting import wait_until
 
 NETWORK = "203.0.113"
@@ -124,7 +124,7 @@ class Rack:
         return device
 
 
-class Host:
+class Host(Machine):
     """A machine that boots again after a reboot or a watchdog reset.
 
     `pid` is its systemd as seen from outside, None without power. `resets` has the
@@ -186,34 +186,35 @@ class Host:
         """Drop all frames at the switch, also after a reset; the carrier stays up."""
         with self._lock:
             self._is_cut_off = True
-            if self.pid is not None:
-                self._link("set", self.name, "nomaster")
+            self._set_port("nomaster")
 
     def reconnect(self) -> None:
         """End `cut_off`."""
         with self._lock:
             self._is_cut_off = False
-            if self.pid is not None:
-                self._link("set", self.name, "master", "br0")
+            self._set_port("master", "br0")
 
-    def set_carrier(self, *, is_up: bool) -> None:
-        """Plug in or pull the cable, until the next boot."""
+    def pull_cable(self) -> None:
+        """Take the link down, until the next boot."""
+        self._set_port("down")
+
+    def plug_cable(self) -> None:
+        """End `pull_cable`."""
+        self._set_port("up")
+
+    def _set_port(self, *words: str) -> None:
         with self._lock:
             if self.pid is not None:
-                self._link("set", self.name, "up" if is_up else "down")
+                self._link("set", self.name, *words)
 
     def run(self, *command: object, timeout: float = 60.0) -> str:
         """Run a command in the host's namespaces and cgroup; return its output."""
-        return call(*self.login_command(), *command, timeout=timeout)
+        return call(*self.nsenter_command(), *command, timeout=timeout)
 
-    def login_command(self) -> tuple[str | Path, ...]:
+    def nsenter_command(self) -> list[str]:
         """Return the command prefix that enters the host's namespaces and cgroup."""
         enter = ("nsenter", f"--target={self.pid}", "--all", "--")
-        return (*_JOIN_CGROUP, self._cgroup / "root/login", *enter)
-
-    def path(self, inside: str) -> Path:
-        """Return the path by which a file of the running host is reached."""
-        return Path(f"/proc/{self.pid}/root{inside}")
+        return [*_JOIN_CGROUP, str(self._cgroup / "root/login"), *enter]
 
     def await_boot(self) -> None:
         """Wait until systemd has started all enabled units."""

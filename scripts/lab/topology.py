@@ -53,15 +53,15 @@ class Lab:
         for number in range(1, self._count + 1):
             host = self._host(f"n{number}", number)
             self.nodes.append(host)
-            host.boot()
+            host.power_on()
         self.client = self._host("c", 100)
-        self.client.boot()
+        self.client.power_on()
 
     def add_host(self, name: str) -> Host:
         """Boot a further host that is not one of `nodes`, such as a remote member."""
         host = self._host(name, self._count + len(self._others) + 1)
         self._others.append(host)
-        host.boot()
+        host.power_on()
         return host
 
     def plug_in(self, port: str, pid: int) -> None:

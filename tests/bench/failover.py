@@ -133,10 +133,10 @@ def _blackout(built: LabTestbed) -> float:
     """Cut all power; return the seconds from power-on to the first response."""
     for node in built.lab.nodes:
         built.holders.unwatch(node.name)
-        node.power_cut()
+        node.power_off()
     began = built.injected_at = boot_now()
     for node in built.lab.nodes:
-        node.boot()
+        node.power_on()
         built.watch(node)
         built.cluster.launch(node)
     built.cluster.wait(

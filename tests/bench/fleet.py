@@ -57,7 +57,7 @@ def _measure(cluster: Cluster, agent: str, size: int) -> None:
     rest = [each for each in cluster.lab.nodes if each is not victim]
     before = _cpu_by_component(rest)
     began = wall_time()
-    victim.power_cut()
+    victim.power_off()
     cluster.wait("the node is lost", lambda: _is_lost(cluster, victim), TIMEOUT)
     wait_until_stable(cluster)
     took = _last_start(cluster, began) - began

@@ -86,7 +86,7 @@ def measure(power_cuts: int) -> Iterator[Result]:
 
         def cut_power() -> None:
             holders.unwatch(master.name)
-            master.power_cut()
+            master.power_off()
             wait_for(successor)
 
         def freeze() -> None:
@@ -98,7 +98,7 @@ def measure(power_cuts: int) -> Iterator[Result]:
                 _start(built, node, holders)
             for _ in range(power_cuts):
                 yield run("power-cut-vip", cut_power)
-                master.boot()
+                master.power_on()
                 _start(built, master, holders)
             yield run(f"stopped for {FROZEN_FOR:g} s", freeze)
         finally:

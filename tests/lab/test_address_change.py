@@ -32,9 +32,9 @@ def cluster() -> Iterator[Cluster]:
 
 
 def _boot_with(cluster: Cluster, host: Host, number: int) -> None:
-    host.power_cut()
+    host.power_off()
     host.address = f"{NETWORK}.{number}"
-    host.boot()
+    host.power_on()
     cluster.start(host)
 
 
@@ -87,7 +87,7 @@ def test_one_node_moves_after_the_fact_and_another_as_planned(cluster: Cluster) 
     guest = cluster.lab.add_host("r1")  # The join service has moved too.
     cluster.start(guest)
     token = cluster.ctl(n2, "cluster", "token", "--remote").stdout.strip()
-    n1.black_hole()
+    n1.cut_off()
     cluster.wait("quorum", lambda: cluster.status_of(n2)["quorum"]["has"], TIMEOUT)
     cluster.wait(
         "the join",
@@ -114,7 +114,7 @@ def test_all_voters_and_a_remote_member_move_at_once(cluster: Cluster) -> None:
     cluster.join_remotes([remote])
     _wait_until_recorded(cluster, remote)
     for host in (*nodes, remote):
-        host.power_cut()
+        host.power_off()
     for number, host in enumerate((*nodes, remote), start=121):
         _boot_with(cluster, host, number)
     everybody = command(f"node address n1={NETWORK}.121 n2=")

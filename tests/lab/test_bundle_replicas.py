@@ -154,7 +154,7 @@ def test_replica_keeps_its_address_and_directory_after_move_and_failover(
     cluster.wait("three answers", is_healthy, TIMEOUT)
     assert replica_nodes(cluster) == {**before, "web-1": lost.name}
 
-    lost.black_hole()
+    lost.cut_off()
     cluster.wait("three answers from two nodes", all_answer, TIMEOUT)
     after = replica_nodes(cluster, lost=lost)
     overlap = observer.overlap_seconds(0.0)

@@ -150,15 +150,15 @@ def test_bundle_recovers_from_process_container_link_and_node_failure(
         cluster.wait("another container", has_another, TIMEOUT)
 
     lost = settled()
-    lost.black_hole()
+    lost.cut_off()
     cluster.wait("another promoted", is_elsewhere, TIMEOUT)
     assert not lost.pids("sleep (100000|77777)")
-    lost.end_black_hole()
+    lost.reconnect()
 
     lost = settled()
-    lost.power_cut()
+    lost.power_off()
     cluster.wait("another promoted", is_elsewhere, TIMEOUT)
-    lost.boot()
+    lost.power_on()
     start_node(cluster, lost, store)
     settled()
 
@@ -176,8 +176,8 @@ def test_clusterlabs_galera_agent_bootstraps_and_rejoins_in_a_bundle(
     with running_cluster(configuration, prepare) as cluster:
         first = cluster.lab.nodes[0]
         cluster.wait("a cluster of three", lambda: is_serving(cluster), 200.0)
-        first.power_cut()
+        first.power_off()
         cluster.wait("a cluster of two", lambda: is_serving(cluster), 200.0)
-        first.boot()
+        first.power_on()
         start_node(cluster, first, prepare)
         cluster.wait("a cluster of three again", lambda: is_serving(cluster), 200.0)

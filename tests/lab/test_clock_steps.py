@@ -71,14 +71,14 @@ def test_clock_steps_move_nothing_and_the_lease_still_expires(
     assert len(observed.beacon.sightings.since(began)) == 1, "the service was restarted"
     assert not [each for each in cluster.history(0) if each["kind"] == "node-lost"]
 
-    holder.black_hole()
+    holder.cut_off()
     for node, seconds in steps:
         _set_clock(node, -seconds)
     cluster.wait(
         "moved", lambda: len(observed.beacon.sightings.since(began)) > 1, TIMEOUT
     )
     assert holder.pids("beacon.py") == []
-    holder.end_black_hole()
+    holder.reconnect()
     cluster.wait("everything runs", observed.is_converged, TIMEOUT)
 
     assert observed.holders.overlap_seconds(booted) == 0

@@ -122,7 +122,7 @@ def test_without_quorum_status_works_and_changes_are_refused(
     first, second, last = running.lab.nodes
     for node in (first, second):
         running.holders.unwatch(node.name)
-        node.power_cut()
+        node.power_off()
     running.cluster.wait(
         "the loss of quorum", lambda: not running.cluster.has_quorum(), TIMEOUT
     )
@@ -133,7 +133,7 @@ def test_without_quorum_status_works_and_changes_are_refused(
     assert "quorum" in status.stdout
     assert refused.returncode == Exit.NOT_SAFE
     for node in (first, second):
-        node.boot()
+        node.power_on()
         running.watch(node)
         running.cluster.start(node)
     running.injected_at = boot_now()

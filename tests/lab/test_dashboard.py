@@ -31,7 +31,7 @@ def _delay_of_power_cut(page, cluster, victim):
     """Return the seconds from the coordinator's decision until the page shows it."""
     page.evaluate(WATCH_NODE, victim.name)
     since = time.time()  # noqa: TID251  # All lab hosts share this clock.
-    victim.power_cut()
+    victim.power_off()
     page.locator(f"#column-{victim.name}.bad").wait_for()
     shown = page.evaluate("window.shownAt")
     events = (each for each in cluster.history(since) if each["node"] == victim.name)
@@ -90,7 +90,7 @@ def test_operator_moves_the_address_and_sees_every_fault(capsys, power_cuts):
                 60,
             )
             _screenshot(page, "power-cut")
-            victim.boot()
+            victim.power_on()
             cluster.start(victim)
             balanced.await_convergence()
             page.locator(f"#column-{victim.name}.good").wait_for()
@@ -102,7 +102,7 @@ def test_operator_moves_the_address_and_sees_every_fault(capsys, power_cuts):
         page.locator("#disconnected").wait_for(state="hidden")
 
         for each in others:
-            each.power_cut()
+            each.power_off()
         page.locator("#no-quorum").wait_for()
         _screenshot(page, "no-quorum")
 

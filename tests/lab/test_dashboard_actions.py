@@ -53,7 +53,7 @@ class Dashboard:
     def give_address_to_victim(self):
         cluster, victim = self.cluster, self.victim
         if not victim.is_up:
-            victim.boot()
+            victim.power_on()
             cluster.start(victim)
         cluster.wait(
             "all nodes", lambda: cluster.is_converged(cluster.status()), TIMEOUT
@@ -144,7 +144,7 @@ class TestThreeNodesWithFenceDevice:
     def test_confirm_off_releases_a_node_that_could_not_be_fenced(self, page, site):
         dashboard, switch = site
         switch.broken.add("a")
-        dashboard.victim.power_cut()
+        dashboard.victim.power_off()
         page.goto(f"{dashboard.url}/nodes/n3")
         page.locator("#recent li.bad", has_text="fencing of n3 failed").first.wait_for()
 
@@ -161,7 +161,7 @@ def test_confirm_off_lets_one_of_two_nodes_continue_without_quorum(page):
     with lab(nodes=2) as hosts:
         dashboard = Dashboard(page, Cluster(hosts))
         dashboard.give_address_to_victim()
-        dashboard.victim.power_cut()
+        dashboard.victim.power_off()
         # Its lease expires while it is still the leader, so it tries to evict itself.
         survivor = hosts.nodes[0]
         survivor.send_signal(signal.SIGSTOP, DAEMON)

@@ -195,7 +195,7 @@ def test_fenced_peers_are_not_promoted_until_unfenced(
 def test_handler_places_the_constraint_when_the_peer_is_down(site: Site) -> None:
     n1, n2, _ = site.nodes
     site.import_cib("")
-    n2.power_cut()
+    n2.power_off()
 
     def is_lost() -> bool:
         return site.cluster.status_of(n1)["nodes"][1]["state"] != "online"

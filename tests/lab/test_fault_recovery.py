@@ -7,7 +7,6 @@ messages must tell the operator what to do.
 import shutil
 import subprocess
 from collections.abc import Iterator
-from pathlib import Path
 from signal import SIGKILL
 
 import pytest
@@ -287,16 +286,11 @@ def test_full_disk_without_reserve_moves_the_vip_until_there_is_space(
 
     site.wait("the wait for space", is_waiting)
     site.wait("the VIP elsewhere", lambda: site.holder() not in (None, node))
-    (node_root(node) / "var/lib/clusterd/ballast").unlink()
+    node.path("/var/lib/clusterd/ballast").unlink()
 
     site.wait_until_healthy()
     assert daemon.poll() is None
     assert "node-released" in {each["kind"] for each in site.cluster.history(since)}
-
-
-def node_root(node: Host) -> Path:
-    """Return the root of a host's file systems, seen from outside."""
-    return Path(f"/proc/{node.pid}/root")
 
 
 def test_cloned_data_directory_is_rejected_and_the_original_continues(
@@ -304,8 +298,8 @@ def test_cloned_data_directory_is_rejected_and_the_original_continues(
 ) -> None:
     node, copy = site.nodes[1], site.cluster.lab.client
     assert copy is not None
-    copied = node_root(copy) / "var/lib/clusterd"
-    shutil.copytree(node_root(node) / "var/lib/clusterd", copied, dirs_exist_ok=True)
+    copied = copy.path("/var/lib/clusterd")
+    shutil.copytree(node.path("/var/lib/clusterd"), copied, dirs_exist_ok=True)
     identity = copied / "node.json"
     identity.write_text(identity.read_text().replace(node.address, copy.address))
     since = wall_now()
@@ -331,7 +325,7 @@ def test_node_with_corrupt_log_rejoins_by_the_steps_in_the_error(site: Site) -> 
     node, member = site.nodes[1], site.nodes[0]
     site.move_vip(node)
     site.cluster.kill([node])
-    log = node_root(node) / "var/lib/clusterd/log.db"
+    log = node.path("/var/lib/clusterd/log.db")
     log.write_bytes(log.read_bytes()[:5000])
 
     status = site.cluster.launch(node).wait(TIMEOUT)

@@ -92,10 +92,10 @@ def test_all_processes_are_killed_before_failover(
     assert node is not None
     others = [each for each in cluster.lab.nodes if each is not node]
 
-    node.black_hole()
+    node.cut_off()
     cluster.wait("elsewhere", lambda: any(each.pids(CHILD) for each in others), TIMEOUT)
     left = node.pids(CHILD)
-    node.end_black_hole()
+    node.reconnect()
 
     assert left == []
     cluster.wait("the swarm", lambda: _is_one_swarm(observed), TIMEOUT)

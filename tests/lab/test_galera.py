@@ -28,7 +28,7 @@ def cluster() -> Iterator[Cluster]:
 def boot(cluster: Cluster, nodes: list[Host]) -> None:
     """Power the nodes on and start their daemons concurrently."""
     for each in nodes:
-        each.boot()
+        each.power_on()
     with ThreadPoolExecutor() as pool:
         list(pool.map(cluster.start, nodes))
 
@@ -40,12 +40,12 @@ def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
     sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
     sql(second, "INSERT INTO shop.t VALUES (1)")
 
-    first.power_cut()
+    first.power_off()
     cluster.wait("a cluster of two", lambda: is_serving(cluster), TIMEOUT)
     sql(third, "INSERT INTO shop.t VALUES (2)")
     assert sql(second, "SELECT i FROM shop.t") == "1\n2"
-    second.power_cut()
-    third.power_cut()
+    second.power_off()
+    third.power_off()
     boot(cluster, [first, second, third])
 
     cluster.wait("a cluster of three again", lambda: is_serving(cluster), TIMEOUT)

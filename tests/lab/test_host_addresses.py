@@ -139,19 +139,19 @@ def test_addresses_are_leased_and_leave_the_host_intact():
         assert "vanished" not in cluster.log_of(first).read_text()
 
         # The lease ends.
-        second.black_hole()
+        second.cut_off()
         third = await_holder(second)
         await_intact(second)
-        second.end_black_hole()
+        second.reconnect()
         await_all_nodes()
         third = await_holder()
 
         # The lifetimes end while the guard is frozen.
         third.send_signal(SIGSTOP, GUARD)
-        third.black_hole()
+        third.cut_off()
         cluster.wait("the lifetimes' end", lambda: not addresses(third), TIMEOUT)
         third.send_signal(SIGCONT, GUARD)
         await_intact(third)
-        third.end_black_hole()
+        third.reconnect()
         await_all_nodes()
     monitor.wait()

@@ -238,7 +238,7 @@ def test_unmarked_process_is_killed_before_failover(cluster: Cluster) -> None:
     assert node is not None
     assert node.pids("sleep 1000003")
 
-    node.black_hole()
+    node.cut_off()
     cluster.wait(
         "the server elsewhere",
         lambda: holder(cluster, "server", node) not in (None, node),
@@ -255,7 +255,7 @@ def test_file_system_does_not_fail_over_until_its_node_returns(
     node = holder(cluster, "data")
     assert node is not None
     other = next(each for each in cluster.lab.nodes if each is not node)
-    node.black_hole()
+    node.cut_off()
     cluster.wait(
         "data waits",
         lambda: "data stopped: it may still be" in cluster.ctl(other, "status").stdout,
@@ -263,6 +263,6 @@ def test_file_system_does_not_fail_over_until_its_node_returns(
     )
     assert holder(cluster, "data", node) is None
 
-    node.end_black_hole()
+    node.reconnect()
 
     cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)

@@ -289,6 +289,6 @@ def test_cluster_runs_stops_and_fails_over_both_copies():
         assert await_holder(both) is holder
         assert " failed" not in cluster.ctl(holder, "history").stdout
 
-        holder.black_hole()
+        holder.cut_off()
         await_holder(both, besides=holder)
         assert not leased(holder)

@@ -52,7 +52,7 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     seen.watch(holder.name, holder.pid)
     cluster.wait("seen", lambda: bool(seen.now), 5.0)
     since = time.clock_gettime(time.CLOCK_REALTIME)
-    holder.black_hole(second=second)
+    holder.cut_off(second=second)
     held = set()
     end = time.monotonic() + CUT_FOR
     while time.monotonic() < end:
@@ -60,7 +60,7 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
         time.sleep(0.02)  # The observer updates asynchronously.
     status = cluster.status()
     events = cluster.history(since)
-    holder.end_black_hole(second=second)
+    holder.reconnect(second=second)
     seen.stop()
 
     assert held == {(holder.name,)}, "the address never left"

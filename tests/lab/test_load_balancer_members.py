@@ -247,7 +247,7 @@ def test_power_cut_keeps_persistence_and_changes_the_writer_for_good(cluster):
     assert len(sessions) == 12
     ctl(cluster, "wait")
 
-    victim.power_cut()
+    victim.power_off()
     cluster.wait("the failover", lambda: holder(cluster) not in (None, victim), TIMEOUT)
     ctl(cluster, "wait")
 
@@ -260,7 +260,7 @@ def test_power_cut_keeps_persistence_and_changes_the_writer_for_good(cluster):
     (writer,) = count(cluster, WRITER)
     assert writer in survivors
 
-    victim.boot()
+    victim.power_on()
     cluster.start(victim)
     await_health(cluster)
     ctl(cluster, "move", "web", name, "--yes", "--wait")

@@ -100,7 +100,7 @@ def test_sdk_objects_survive_config_apply_coordinator_loss_and_restore(tmp_path)
         assert cloud.sdk(nodes[1], "list") == objects
         cloud.ctl("cluster", "backup", *options)
 
-        cluster.lab.node(cluster.status()["coordinator"]).power_cut()
+        cluster.lab.node(cluster.status()["coordinator"]).power_off()
         alive = cluster.lab.alive()
         cloud.await_answers(*(each.name for each in alive))
         assert cloud.sdk(alive[0], "list") == objects

@@ -85,7 +85,7 @@ def test_load_balancer_serves_and_converges_after_faults_on_both_sides():
         octavia.host.send_signal(signal.SIGKILL, "octavia-driver-agent")
         octavia.request("PUT", members, {"members": [member(n1), member(n3)]})
         assert "PENDING" in octavia.request("GET", path)["provisioning_status"]
-        n1.power_cut()
+        n1.power_off()
         octavia.start_agent()
 
         assert statuses("provisioning") == ["ACTIVE"]

@@ -141,7 +141,7 @@ def test_isolated_compute_node_is_evacuated_only_after_fencing(
         return all((e[HOST], e["status"]) == (host.name, "ACTIVE") for e in found)
 
     power_switch.broken.add("mains")
-    victim.black_hole()
+    victim.cut_off()
     cloud.eventually("disabled", lambda: service()[0] == "disabled")
     cloud.eventually(
         "a failed fencing", lambda: "fencing-failed" in str(cloud.history(0))
@@ -398,7 +398,7 @@ def test_changes_converge_after_the_cluster_api_was_down(cloud, sites) -> None:
 
 def test_load_balancers_survive_power_cuts(cloud, sites) -> None:
     holder = cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}")
-    holder.power_cut()
+    holder.power_off()
     for site in sites:
         site.await_service()
     assert cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}") not in (holder, None)
@@ -406,9 +406,9 @@ def test_load_balancers_survive_power_cuts(cloud, sites) -> None:
     cloud.await_recovery()
 
     for host in cloud.controllers:
-        host.black_hole()
+        host.cut_off()
     for host in cloud.controllers:
-        host.power_cut()
+        host.power_off()
     began = time.monotonic()
     for host in cloud.controllers:
         cloud.power_on(host)

@@ -104,10 +104,10 @@ def test_isolated_node_keeps_its_resources_under_no_quorum_policy_freeze(
     cluster.wait("everything runs", observed.is_converged, TIMEOUT)
     node, began = observed.holder(), time.monotonic()
 
-    node.black_hole()
+    node.cut_off()
     time.sleep(FAULT_DURATION)  # Long enough for the lease to expire.
     meanwhile = observed.holders.now
-    node.end_black_hole()
+    node.reconnect()
     cluster.wait("everything runs", observed.is_converged, TIMEOUT)
 
     assert meanwhile == observed.holders.now == (node.name,)

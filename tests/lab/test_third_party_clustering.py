@@ -133,11 +133,11 @@ def test_galera_node_rejoins_with_the_writes_it_missed() -> None:
         first, second, _ = cluster.lab.nodes
         cluster.wait("a cluster of three", serves, TIMEOUT)
 
-        first.power_cut()
+        first.power_off()
         cluster.wait("a cluster of two", serves, TIMEOUT)
         sql(second, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
         sql(second, "INSERT INTO shop.t VALUES (7)")
-        first.boot()
+        first.power_on()
         start_node(cluster, first, PREPARE_GALERA)
 
         cluster.wait("a cluster of three again", serves, TIMEOUT)
@@ -175,10 +175,10 @@ def test_rabbitmq_node_rejoins_with_the_changes_it_missed() -> None:
         first, *rest = nodes
         cluster.wait("a cluster of three", lambda: are_clustered(nodes), TIMEOUT)
 
-        first.power_cut()
+        first.power_off()
         cluster.wait("a cluster of two", lambda: are_clustered(rest), TIMEOUT)
         rabbitmqctl(rest[0], "add_user", "shop", "secret")
-        first.boot()
+        first.power_on()
         start_node(cluster, first, PREPARE_RABBITMQ)
 
         cluster.wait("a cluster of three again", lambda: are_clustered(nodes), TIMEOUT)

@@ -91,7 +91,7 @@ def test_data_survives_loss_of_the_promoted_node(cluster: Cluster) -> None:
         TIMEOUT,
     )
 
-    first.power_cut()
+    first.power_off()
 
     cluster.wait("another master", lambda: len(_masters(cluster)) == 1, TIMEOUT)
     (second,) = _masters(cluster)

@@ -39,10 +39,10 @@ def test_change_restarts_nothing_and_waits_for_the_lease_of_an_isolated_node() -
         assert len(instances.since(began)) == 1
 
         # The holder has a lease of 3 s and never learns of the wait of 1.1 s.
-        holder.black_hole()
+        holder.cut_off()
         cluster.ctl(other, "cluster", "timing", "fast", "--wait=30s")
         cluster.wait("a takeover", lambda: len(instances.since(began)) > 1, TIMEOUT)
-        holder.end_black_hole()
+        holder.reconnect()
         cluster.wait("all nodes online", observed.is_converged, TIMEOUT)
 
         assert observed.holders.overlap_seconds(0.0) == 0

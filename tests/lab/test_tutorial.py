@@ -61,7 +61,7 @@ class Reader:
 
     def _cut_power(self) -> None:
         assert self.servers() == ["n1", "n1", "n2", "n2", "n3", "n3"]
-        self.lab.node("n1").power_cut()
+        self.lab.node("n1").power_off()
         remaining = ["n2", "n2", "n2", "n3", "n3", "n3"]
         self.cluster.wait("the page", lambda: self.servers() == remaining, TIMEOUT)
 

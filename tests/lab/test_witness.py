@@ -62,7 +62,7 @@ def test_witness_lets_the_surviving_node_keep_quorum_and_take_over() -> None:
         assert survivor.pid is not None
         seen.watch(survivor.name, survivor.pid)
         try:
-            holder.power_cut()
+            holder.power_off()
             cluster.wait("moved", lambda: survivor.name in seen.now, 30.0)
         finally:
             seen.stop()

@@ -62,11 +62,11 @@ def _kill(pattern: str) -> Callable[[LabTestbed, Host], None]:
 
 def _cut_power(testbed: LabTestbed, node: Host) -> None:
     testbed.holders.unwatch(node.name)
-    node.power_cut()
+    node.power_off()
 
 
 def _power_on(testbed: LabTestbed, node: Host) -> None:
-    node.boot()
+    node.power_on()
     testbed.watch(node)
     testbed.cluster.start(node)
 
@@ -147,8 +147,8 @@ FAULTS = (
         name="black-hole",
         title="all packets of the VIP's node dropped, link stays up",
         choose=_vip_node,
-        inject=lambda _, node: node.black_hole(),
-        heal=lambda _, node: node.end_black_hole(),
+        inject=lambda _, node: node.cut_off(),
+        heal=lambda _, node: node.reconnect(),
     ),
     Fault(
         name="clusterd-stopped",

@@ -117,7 +117,7 @@ class Cloud(Cluster):
 
     def power_on(self, host: Host) -> None:
         """Boot a host that is off."""
-        host.boot()
+        host.power_on()
         self.launch(host)
 
     def await_convergence(self) -> None:

@@ -59,7 +59,7 @@ class ImageHost(Host):
     mounts: dict[Path, Path] = field(default_factory=dict)
     _cgroup: ExitStack = field(default_factory=ExitStack)
 
-    def boot(self) -> None:
+    def power_on(self) -> None:
         """Start systemd and connect the host to the switch."""
         machine_id = self.disk / "upper/etc/machine-id"
         if not machine_id.exists():
@@ -95,10 +95,6 @@ class ImageHost(Host):
         """Return the command prefix that enters the host, in its root directory."""
         # `--wd=/` would be the machine's root, which the host cannot see.
         return [word.removesuffix("=/") for word in super().nsenter_command()]
-
-    def path(self, path: str) -> Path:
-        """Return where the machine sees an absolute path of the running host."""
-        return Path(f"/proc/{self.pid}/root{path}")
 
     def write(self, path: str, text: str) -> None:
         """Write a file on the running host; an existing one keeps its owner."""

@@ -128,7 +128,7 @@ def power_cut(cloud: Cloud, host: Host) -> Result:
     """Cut a host's power; switch it on after the observation."""
 
     def work() -> None:
-        host.power_cut()
+        host.power_off()
         time.sleep(OUTAGE)
 
     result = observe(cloud, work)
@@ -142,9 +142,9 @@ def blackout(cloud: Cloud, while_off: Callable[[], object] = lambda: None) -> fl
     with running_workload(cloud):  # The databases must have been written to just now.
         time.sleep(WARM_UP)
         for host in cloud.controllers:
-            host.black_hole()  # Killing takes long enough for the others to react.
+            host.cut_off()  # Killing takes long enough for the others to react.
         for host in cloud.controllers:
-            host.power_cut()
+            host.power_off()
     while_off()
     began = time.monotonic()
     for host in cloud.controllers:

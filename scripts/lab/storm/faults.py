@@ -105,8 +105,8 @@ def _black_hole(host: Host, _: Host) -> Heal:
 
 
 def _pull_cable(host: Host, _: Host) -> Heal:
-    host.set_carrier(is_up=False)
-    return lambda: host.set_carrier(is_up=True)
+    host.pull_cable()
+    return host.plug_cable
 
 
 def drop_packets(hook: str, match: str) -> Inject:

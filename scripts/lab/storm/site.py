@@ -66,7 +66,7 @@ class Site:
         # A command without input must not replace that of one that is running.
         file = self.rack.shared / Path(INPUT).name if text else Path(os.devnull)
         file.write_text(text)
-        enter = self.hosts[node].login_command()
+        enter = self.hosts[node].nsenter_command()
         with file.open() as stdin:
             return subprocess.Popen(
                 [*enter, "/usr/bin/clusterctl", *shlex.split(line)],

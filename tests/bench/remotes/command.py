@@ -173,7 +173,7 @@ def _hears_all(fleet: FleetLab, gone: Collection[str] = ()) -> bool:
 
 def _vanish(fleet: FleetLab, host: Host, names: set[str]) -> None:
     began, left = wall_now(), len(fleet.remotes()) - len(names)
-    host.power_cut()
+    host.power_off()
     fleet.wait(
         "the vanished members offline",
         lambda status: (

@@ -44,7 +44,7 @@ class Site:
     def start_writing(self):
         """Wait until the servers replicate, and start the client."""
         self.await_whole()
-        shell(self.entry(self.primary()), self.kind.create)
+        shell(self.primary(), self.kind.create)
         command = [sys.executable, WRITER, self.kind.protocol, VIP]
         with self._log.open("w") as log:
             enter = self.hosts.rack.on_switch
@@ -56,9 +56,6 @@ class Site:
         if self._writer is not None:
             self._writer.kill()
             self._writer.wait()
-
-    def entry(self, host):
-        return self.hosts.hosts[host.name]
 
     def primary(self):
         """Return the one live host that has the address, or None."""
@@ -94,7 +91,7 @@ class Site:
         self._wait("one host with the address", self.primary)
         for host in self.others(self.primary()):
             if not self._follows(host):
-                self.manager.rebuild(self.entry(host), self.kind.rebuild)
+                self.manager.rebuild(host, self.kind.rebuild)
                 self._manual += 1
         self.await_whole()
 
@@ -102,7 +99,7 @@ class Site:
         """Let the agent start the last primary, if it does not by itself."""
         if self.kind.lock:
             host.run("rm", self.kind.lock)
-            self.manager.cleanup(self.entry(host))
+            self.manager.cleanup(host)
             self._manual += 1
 
     def result(self):
@@ -159,14 +156,14 @@ class Site:
             wait_until(what, condition, timeout=TIMEOUT, interval=0.5, error=LabError)
         except LabError as error:
             alive = next(each for each in self.hosts.rack.hosts if each.pid is not None)
-            error.add_note(self.manager.describe(self.entry(alive)))
+            error.add_note(self.manager.describe(alive))
             raise
 
 
 def move(site):
     """Let the manager choose the target: `pgsql` allows only one of the replicas."""
     primary = site.primary()
-    site.manager.move(site.entry(primary), site.kind.moves)
+    site.manager.move(primary, site.kind.moves)
     site.await_service()
     assert site.primary() not in (primary, None)
 

@@ -115,11 +115,11 @@ def crash_a_primary_that_must_leave(site):
     """Check that it fails over although the agent refuses to stop the server."""
     former = site.primary()
     update = "clusterctl resource update postgres --yes --meta migration-threshold="
-    shell(site.entry(former), f"{update}1")
+    shell(former, f"{update}1")
     faults.process_killed(site)
     assert site.primary() is not former
-    site.manager.rebuild(site.entry(former), site.kind.rebuild)
-    shell(site.entry(former), update)
+    site.manager.rebuild(former, site.kind.rebuild)
+    shell(former, update)
     site.await_whole()
 
 
@@ -134,14 +134,14 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
 
         faults.power_cut(site)
         if kind.rebuild:
-            site.manager.rebuild(site.entry(former), kind.rebuild)
+            site.manager.rebuild(former, kind.rebuild)
         site.await_whole()
 
         assert site.primary() is not former
         assert site.result().lost <= may_lose
         if name == "redis":  # Its agent starts the server with `su`, in a session.
             faults.reboot(site)
-            history = shell(site.entry(site.primary()), "clusterctl history")
+            history = shell(site.primary(), "clusterctl history")
             assert "system shutdown" in history
             assert "failed on" not in history[history.index("system shutdown") :]
 
@@ -159,7 +159,7 @@ def test_replica_that_crashes_before_a_standby_returns_without_a_cleanup(tmp_pat
         clusterctl online {replica.name} --yes --no-wait
         """
 
-        shell(site.entry(replica), script)
+        shell(replica, script)
 
         site.await_whole()
         assert site.result().lost == 0

@@ -66,7 +66,7 @@ class DebianHosts:
 
     def __init__(self, rack):
         self.rack = rack
-        self.hosts = {e.name: Entry(e.name, e.login_command) for e in rack.hosts}
+        self.hosts = {each.name: each for each in rack.hosts}
 
     def on_all(self, script, names=()):
         """Run a script on all hosts at once, or on those with these names."""

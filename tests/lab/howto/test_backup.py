@@ -87,7 +87,7 @@ def test_backup_is_restored_onto_three_fresh_hosts():
                 assert shell(host, "ss -Hltnp sport = :80 or sport = :8080") == ""
             for host in built.nodes:
                 holders.unwatch(host.name)
-                host.power_cut()
+                host.power_off()
 
         def check_service():
             script = f"for _ in 1 2 3 4; do curl -sm1 {VIP}/host || :; echo; done"
@@ -102,7 +102,7 @@ def test_backup_is_restored_onto_three_fresh_hosts():
                 assert shell(host, f"cat {SECRETS}/ipmi") == "swordfish"
 
         def boot_old_host():
-            first.boot()
+            first.power_on()
             holders.watch(first.name, first.pid)
             cluster.start(first)
 

@@ -4,7 +4,6 @@ import compileall
 import json
 import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -44,12 +43,7 @@ def hosts(tmp_path):
             address = f"--address={host.address}"
             host.run("clusterctl", "cluster", "join", token["token"], address)
             first.run("clusterctl", "wait", host.name, "--for=online")
-        yield {each.name: _terminal(each) for each in rack.hosts}
-
-
-def _terminal(host):
-    enter = ["nsenter", f"--target={host.pid}", "--all", "--"]
-    return SimpleNamespace(name=host.name, nsenter_command=enter.copy)
+        yield {each.name: each for each in rack.hosts}
 
 
 def test_agent_and_configuration_file_reach_all_nodes(hosts):

@@ -60,7 +60,7 @@ class SystemdNode(Host):
     system: SystemdHost | None = None
     _running: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
 
-    def boot(self) -> None:
+    def power_on(self) -> None:
         self.system = self._running.enter_context(systemd_host(BIND_MOUNTS, self.disk))
         self.pid = self.system.pid
         self.run(["hostname", self.name])
@@ -137,7 +137,7 @@ def site() -> Iterator[Site]:
             number=50,
         )
         built.nodes.append(remote)
-        remote.boot()
+        remote.power_on()
         _install(remote)
         cluster.join_remotes([remote], "role=compute")
         found = Site(cluster, remote, AddressObserver(VIP))
@@ -174,7 +174,7 @@ def test_it_listens_on_no_port_and_survives_reload_and_restart(site):
 def test_cut_off_it_releases_the_address_and_restarts_a_killed_instance(site):
     remote, first = site.remote, site.remote.worker()
 
-    remote.black_hole()
+    remote.cut_off()
     site.wait("the address on a voter", site.is_address_on_a_voter)
     assert remote.worker() == first
     remote.run(["kill", "-KILL", str(first)])
@@ -182,13 +182,13 @@ def test_cut_off_it_releases_the_address_and_restarts_a_killed_instance(site):
 
     assert "NO QUORUM" in site.cluster.ctl(remote, "status", check=False).stdout
     second = remote.worker()
-    remote.end_black_hole()
+    remote.reconnect()
     site.wait_until_remote_runs_all()
     assert remote.worker() == second
 
 
 def _power_on(site):
-    site.remote.boot()
+    site.remote.power_on()
     site.holders.watch("r1", site.remote.pid)
     site.wait_until_remote_runs_all()
 
@@ -212,12 +212,12 @@ def test_shutdown_drains_it_and_a_lost_one_is_fenced(site):
         (hold,) = cluster.status()["holds"]
         assert (hold["node"], hold["until_reboot"]) == ("r1", True)
         assert switch.log == []
-        remote.power_cut()
+        remote.power_off()
         site.holders.unwatch("r1")
         cluster.ctl(cluster.lab.nodes[0], "online", "r1", "--no-wait")  # Same boot ID.
         _power_on(site)
 
-        remote.black_hole()
+        remote.cut_off()
         site.wait("fencing", lambda: not remote.is_up)
         assert switch.log == [("first", "off", "r1")]
         site.wait("the address on a voter", site.is_address_on_a_voter)

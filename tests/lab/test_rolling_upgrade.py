@@ -136,11 +136,11 @@ class Operator:
     def fail_over(self):
         """Cut the active node off until another one serves, then let it rejoin."""
         cluster, lost = self.cluster, self.holder()
-        lost.black_hole()
+        lost.cut_off()
         since = _now()
         cluster.wait("another node serves", lambda: self._is_served(since), TIMEOUT)
         assert lost.pids("/srv/(server|beacon).py") == []
-        lost.end_black_hole()
+        lost.reconnect()
         self.settle()
         assert self.holder() is not lost
 

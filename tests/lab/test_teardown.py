@@ -134,14 +134,14 @@ def test_stops_go_on_when_the_guard_is_killed_in_the_middle(cluster):
     slow = node.disk / "srv/slow-upper"
     slow.touch()
 
-    node.black_hole()
+    node.cut_off()
     try:
         await_journal(cluster, "stopping", 1)
         node.send_signal(SIGKILL, GUARD)
         slow.unlink()
         assert_stopped_in_order_before_any_start(cluster, node)
     finally:
-        node.end_black_hole()
+        node.reconnect()
 
     await_converged(cluster)
     assert cluster.status()["failures"] == [], "a lost lease is no resource failure"
@@ -152,7 +152,7 @@ def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cl
     broken = node.disk / "srv/broken-lower"
     broken.touch()
 
-    node.black_hole()
+    node.cut_off()
     try:
         cluster.wait(
             "the node reports the failed stop",
@@ -160,7 +160,7 @@ def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cl
             TIMEOUT,
         )
     finally:
-        node.end_black_hole()
+        node.reconnect()
     await_journal(cluster, "start", 1)
     await_converged(cluster)
     broken.unlink()
@@ -192,7 +192,7 @@ def test_services_in_maintenance_outlast_a_network_fault(cluster):
     cluster.ctl(node, "maintenance", "on", "--yes", "--wait")
 
     for each in cluster.lab.nodes:
-        each.black_hole()
+        each.cut_off()
     cluster.wait(
         "the lease is lost",
         lambda: "NO QUORUM" in cluster.ctl(node, "status", check=False).stdout,
@@ -200,7 +200,7 @@ def test_services_in_maintenance_outlast_a_network_fault(cluster):
     )
     node.run(["sleep", "3"])  # Longer than the lease and the address lifetime.
     for each in cluster.lab.nodes:
-        each.end_black_hole()
+        each.reconnect()
     await_converged(cluster)
     address = node.run(["ip", "address", "show", "eth0"]).stdout
     cluster.ctl(node, "maintenance", "off", "--yes", "--wait")
@@ -216,7 +216,7 @@ def test_services_are_under_the_lease_again_after_maintenance(cluster):
     cluster.ctl(node, "maintenance", "off", "--yes", "--wait")
     await_converged(cluster)
 
-    node.black_hole()
+    node.cut_off()
     try:
         cluster.wait(
             "the service elsewhere",
@@ -229,4 +229,4 @@ def test_services_are_under_the_lease_again_after_maintenance(cluster):
         assert node.pids("sleep 1000007") == []
         assert IP not in node.run(["ip", "address", "show", "eth0"]).stdout
     finally:
-        node.end_black_hole()
+        node.reconnect()

@@ -1,12 +1,12 @@
 #!/bin/sh -eu
 # Process 1 of a lab host until it executes systemd.
 #
-# usage: boot.sh NAME ROOT DISK SHARED DEVICES [READ_ONLY_DIRECTORY...]
+# usage: boot.sh NAME ROOT DISK DEVICES [ro|rw SOURCE TARGET]...
 #
 # The host shares this machine's kernel and its root is the real root, so everything
 # that a boot or a shutdown would change machine-wide is absent or read-only.
-name=$1 root=$2 disk=$3 shared=$4 devices=$5
-shift 5
+name=$1 root=$2 disk=$3 devices=$4
+shift 4
 
 mount --make-rprivate /
 mkdir -p "$disk/upper" "$disk/work" "$disk/root"
@@ -42,12 +42,12 @@ ln -s pts/ptmx dev/ptmx
 mount -t tmpfs tmpfs dev/shm
 mount -t tmpfs tmpfs tmp
 
-for directory; do
-    mkdir -p ".$directory"
-    read_only "$directory" ".$directory"
+while [ $# != 0 ]; do
+    mkdir -p ".$3"
+    if [ "$1" = ro ]; then read_only "$2" ".$3"; else mount --rbind "$2" ".$3"; fi
+    shift 3
 done
-mkdir -p lab old
-mount --rbind "$shared" lab
+mkdir -p old
 pivot_root . old
 umount -l old
 hostname "$name"
@@ -70,7 +70,7 @@ if [ ! -e /etc/lab-installed ]; then
         sys-kernel-tracing.mount; do
         ln -sf /dev/null "/etc/systemd/system/$unit"
     done
-    cp -r /lab/image/. /
+    [ ! -e /lab/image ] || cp -r /lab/image/. /
     [ ! -e /lab/install ] || sh -eu /lab/install
     touch /etc/lab-installed
 fi

@@ -11,7 +11,7 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Self
 
@@ -21,6 +21,7 @@ from scripts.lab.waiting import wait_until
 NETWORK = "203.0.113"
 NETWORK6 = "2001:db8:"
 BOOT_SCRIPT = Path(__file__).with_name("boot.sh")
+SYSTEM_BUS = "/run/dbus/system_bus_socket"
 _JOIN_CGROUP = ("sh", "-c", 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs" && exec "$@"')
 _ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
 
@@ -46,6 +47,78 @@ def cgroup2_root() -> Path | None:
     """Return the mount point of the unified cgroup hierarchy, or None."""
     mounts = map(str.split, Path("/proc/mounts").read_text().splitlines())
     return next((Path(each[1]) for each in mounts if each[2] == "cgroup2"), None)
+
+
+class System:
+    """One boot of systemd in new namespaces, on an overlay of `root`.
+
+    `disk` keeps the changes. The host sees the `read_only` directories at their own
+    paths, and the values of `writable` at its keys. Until `start`, process 1 waits, so
+    that the caller can connect its network. `pid` is that process as seen from outside.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        disk: Path,
+        cgroup: Path,
+        root: Path = Path("/"),
+        read_only: Sequence[Path | str] = (),
+        writable: Mapping[str, Path],
+        devices: Sequence[str] = (),
+        prefix: Sequence[str] = (),
+    ) -> None:
+        self._cgroup = cgroup
+        mounts = [
+            *(("ro", each, each) for each in read_only),
+            *(("rw", source, target) for target, source in writable.items()),
+        ]
+        # `unshare` stays outside of the cgroup that the host takes for its root.
+        self._unshare = subprocess.Popen(
+            [
+                *prefix,
+                *("unshare", "--pid", "--fork", "--kill-child"),
+                *(*_JOIN_CGROUP, cgroup / "root"),
+                *("unshare", "--mount", "--net", "--uts", "--ipc", "--cgroup"),
+                *("sh", "-eu", BOOT_SCRIPT, name, root, disk, " ".join(devices)),
+                *(str(word) for mount in mounts for word in mount),
+            ],
+            env=_ENVIRONMENT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        assert self._unshare.stdout is not None
+        output: list[str] = []
+        while (line := self._unshare.stdout.readline()) != "ready\n":
+            if not line:
+                self._unshare.communicate()
+                _remove_cgroup(cgroup)
+                raise LabError(f"{name} does not boot: {''.join(output)}")
+            output.append(line)
+        outer = self._unshare.pid
+        self.pid = int(Path(f"/proc/{outer}/task/{outer}/children").read_text())
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether it has shut down, for a reboot or for good."""
+        return self._unshare.poll() is not None
+
+    def start(self) -> None:
+        """Execute systemd."""
+        assert self._unshare.stdin is not None
+        self._unshare.stdin.write("\n")
+        self._unshare.stdin.flush()
+
+    def kill(self) -> None:
+        """Kill all its processes, and remove its cgroup."""
+        if not self.has_ended:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(self.pid, signal.SIGKILL)
+        _remove_cgroup(self._cgroup)
+        self._unshare.communicate()
 
 
 class Rack:
@@ -146,7 +219,7 @@ class Host(Machine):
         self._is_cut_off = False
         self._lock = threading.RLock()
         self._closed = threading.Event()
-        self._unshare: subprocess.Popen[str] | None = None
+        self._system: System | None = None
         self._supervisor: threading.Thread | None = None
         self._watchdog_deadline: float | None = None
 
@@ -159,24 +232,20 @@ class Host(Machine):
                 self._watchdog = os.open(pipe, os.O_RDWR | os.O_NONBLOCK)
                 self._supervisor = threading.Thread(target=self._supervise, daemon=True)
                 self._supervisor.start()
-            if self._unshare is None:
+            if self._system is None:
                 self._boot()
 
     def power_off(self) -> None:
         """Unplug the port first: killing alone would send TCP resets."""
         with self._lock:
-            if self._unshare is None:
+            if self._system is None:
                 return
             with contextlib.suppress(LabError):  # A reboot takes the port with it.
                 self._link("set", self.name, "down")
-            if self._unshare.poll() is None and self.pid is not None:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(self.pid, signal.SIGKILL)
             self._pid_file.unlink(missing_ok=True)
             self.pid = None
-            _remove_cgroup(self._cgroup)
-            self._unshare.communicate()
-            self._unshare = None
+            self._system.kill()
+            self._system = None
             with contextlib.suppress(LabError):
                 self._link("del", self.name)
             self._read_watchdog()
@@ -218,10 +287,9 @@ class Host(Machine):
 
     def await_boot(self) -> None:
         """Wait until systemd has started all enabled units."""
-        bus = "/run/dbus/system_bus_socket"
         wait_until(
             f"{self.name} boots",
-            lambda: self.path(bus).exists(),
+            lambda: self.path(SYSTEM_BUS).exists(),
             timeout=60,
             error=LabError,
         )
@@ -243,37 +311,20 @@ class Host(Machine):
 
     def _boot(self) -> None:
         rack = self._rack
-        namespaces = ("--mount", "--net", "--uts", "--ipc", "--cgroup")
-        # `unshare` stays outside of the cgroup that the host takes for its root.
-        self._unshare = subprocess.Popen(
-            [
-                *rack.on_switch,
-                *("unshare", "--pid", "--fork", "--kill-child"),
-                *(*_JOIN_CGROUP, self._cgroup / "root"),
-                *("unshare", *namespaces),
-                *("sh", "-eu", BOOT_SCRIPT, self.name, self.root),
-                *(rack.directory / "disks" / self.name, rack.shared),
-                *(" ".join(rack.devices), *rack.read_only),
-            ],
-            env=_ENVIRONMENT,
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
+        self._system = System(
+            self.name,
+            disk=rack.directory / "disks" / self.name,
+            cgroup=self._cgroup,
+            root=self.root,
+            read_only=rack.read_only,
+            writable={"/lab": rack.shared},
+            devices=rack.devices,
+            prefix=rack.on_switch,
         )
-        assert self._unshare.stdin is not None
-        assert self._unshare.stdout is not None
-        output: list[str] = []
-        while (line := self._unshare.stdout.readline()) != "ready\n":
-            if not line:
-                raise LabError(f"{self.name} does not boot: {''.join(output)}")
-            output.append(line)
-        outer = self._unshare.pid
-        self.pid = int(Path(f"/proc/{outer}/task/{outer}/children").read_text())
+        self.pid = self._system.pid
         self._plug_in()
         self._pid_file.write_text(str(self.pid))
-        self._unshare.stdin.write("\n")
-        self._unshare.stdin.flush()
+        self._system.start()
 
     def _plug_in(self) -> None:
         peer = ("peer", "name", "eth0", "address", self.mac, "netns", self.pid)
@@ -305,9 +356,9 @@ class Host(Machine):
             with self._lock:
                 now = time.monotonic()
                 self._read_watchdog()
-                if self._unshare is None:
+                if self._system is None:
                     continue
-                if self._unshare.poll() is not None:
+                if self._system.has_ended:
                     cause = "reboot"
                 elif self._watchdog_deadline and now > self._watchdog_deadline:
                     cause = "watchdog"

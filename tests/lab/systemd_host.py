@@ -1,46 +1,17 @@
-"""A host with systemd as PID 1, on an overlay of this machine's root."""
+"""A single host with systemd and without a network, booted by `rack.System`."""
 
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
-import time
+import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from scripts.lab.cgroup import host_cgroup
-
-BOOT_SECONDS = 30.0
-SYSTEMD = Path("/lib/systemd/systemd")
-
-_INIT = r"""
-set -e
-mount --make-rprivate /
-mount --bind "$1" /mnt
-shift
-mkdir -p /mnt/upper /mnt/work /mnt/root
-mount -t overlay -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work o /mnt/root
-cd /mnt/root
-mount -t proc proc proc
-mount -t sysfs sysfs sys
-mount -t cgroup2 c sys/fs/cgroup
-mount -t tmpfs run run -o mode=755
-mount --rbind /dev dev
-# Only what the tests write, and the file systems that the overlay does not show.
-for path in "$@"; do mkdir -p ".$path"; mount --rbind "$path" ".$path"; done
-if [ ! -e etc/systemd/system/lab.target ]; then
-    rm -rf etc/systemd/system/*.wants
-    printf '[Unit]\nRequires=basic.target\n' >etc/systemd/system/lab.target
-fi
-mkdir -p old
-pivot_root . old
-umount -l old
-export container=lab
-exec /lib/systemd/systemd --unit=lab.target --log-target=null
-"""
+from scripts.lab.rack import SYSTEM_BUS, System, cgroup2_root
+from scripts.lab.waiting import wait_until
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,64 +72,23 @@ def host_disk() -> Iterator[Path]:
 def systemd_host(
     bind_mounts: Sequence[Path], disk: Path | None = None
 ) -> Iterator[SystemdHost]:
-    """Boot a host that also sees `bind_mounts`; power it off afterwards.
-
-    It boots into `lab.target`: `systemctl add-wants lab.target UNIT` enables a unit.
-    """
-    namespaces = ("--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup")
-    words = [
-        "unshare",
-        *namespaces,
-        "--fork",
-        "--kill-child",
-        "sh",
-        "-c",
-        _INIT,
-        "init",
-    ]
+    """Boot a host that also sees `bind_mounts`; power it off afterwards."""
     with ExitStack() as stack:
-        disk = disk or stack.enter_context(host_disk())
-        cgroup = stack.enter_context(host_cgroup())
-        join = ("sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup)
-        outer = subprocess.Popen(
-            [*join, *words, disk, *bind_mounts],
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.PIPE,
+        system = System(
+            "n1",
+            disk=disk or stack.enter_context(host_disk()),
+            cgroup=cgroup2_root() / f"clusterd-host-{uuid.uuid4().hex}",
+            writable={str(each): each for each in bind_mounts},
         )
-        try:
-            host = SystemdHost(pid=_init_pid(outer))
-            _await_boot(host)
-            yield host
-        finally:
-            outer.send_signal(signal.SIGKILL)
-            outer.communicate()
+        stack.callback(system.kill)
+        system.start()
+        host = SystemdHost(pid=system.pid)
+        wait_until("the boot", Path(f"/proc/{host.pid}/root{SYSTEM_BUS}").exists)
+        host.wait_until("systemctl is-active basic.target")
+        yield host
 
 
 def can_boot_systemd() -> bool:
-    """Return whether systemd and the required tools are installed."""
+    """Tell whether this machine has systemd, cgroup v2 and the tools to boot a host."""
     tools = ("unshare", "nsenter", "dbus-daemon", "systemctl")
-    return SYSTEMD.exists() and all(map(shutil.which, tools))
-
-
-def _init_pid(outer: subprocess.Popen[bytes]) -> int:
-    """Return the PID of the host's init process as seen from outside."""
-    children = Path(f"/proc/{outer.pid}/task/{outer.pid}/children")
-    deadline = time.monotonic() + BOOT_SECONDS
-    while time.monotonic() < deadline and outer.poll() is None:
-        found = children.read_text().split()
-        if found and Path(f"/proc/{found[0]}/comm").read_text().strip() == "systemd":
-            return int(found[0])
-        time.sleep(0.02)
-    raise AssertionError("systemd did not start")
-
-
-def _await_boot(host: SystemdHost) -> None:
-    deadline = time.monotonic() + BOOT_SECONDS
-    while host.state("basic.target") != "active" or not _has_bus(host):
-        assert time.monotonic() < deadline, "systemd did not boot"
-        time.sleep(0.1)
-
-
-def _has_bus(host: SystemdHost) -> bool:
-    return host.run("test", "-S", "/run/dbus/system_bus_socket")[0] == 0
+    return cgroup2_root() is not None and all(map(shutil.which, tools))

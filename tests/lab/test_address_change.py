@@ -150,7 +150,7 @@ def test_service_waits_for_an_address_that_appears_late_at_boot() -> None:
             ctl(host, f"node address {name}=192.0.2.1")
             start = f"ExecStart={PROGRAMS}/clusterd --metrics 192.0.2.1:9747"
             host.add({"clusterd.service.d/m.conf": f"[Service]\nExecStart=\n{start}\n"})
-            host.run("systemctl", "add-wants", "lab.target", "clusterd.service")
+            host.run("systemctl", "add-wants", "multi-user.target", "clusterd.service")
             host.wait_until("! test -e /var/lib/clusterd/addresses.json")
         with systemd_host(BIND_MOUNTS, disk) as host:
             host.wait_until("systemctl is-active clusterd")

@@ -214,7 +214,7 @@ def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> No
                 }
             )
             enabled = ("base", "wrapper", "nightly.timer", "clusterd")
-            host.run("systemctl", "add-wants", "lab.target", *enabled)
+            host.run("systemctl", "add-wants", "multi-user.target", *enabled)
             host.run("systemctl", "start", "base", "found")
             host.write("/etc/demo.yaml", REBOOTED)
 

@@ -9,7 +9,7 @@ import pytest
 
 import clusterd
 from scripts.lab.cluster import ROOT
-from scripts.lab.rack import Rack, cgroup2_root
+from scripts.lab.rack import Rack
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
 from tests.lab.systemd_host import can_boot_systemd
 
@@ -23,7 +23,7 @@ LEFT_OVER = "find /usr/lib/ocf/resource.d/acme /etc/shop -type f ! -name '.*'"
 @pytest.fixture
 def hosts(tmp_path):
     """Yield three fresh hosts by name, installed and joined to a cluster."""
-    if cgroup2_root() is None or not can_boot_systemd():
+    if not can_boot_systemd():
         pytest.skip("needs systemd and cgroup v2")
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)

@@ -134,7 +134,9 @@ def directory():
 
 @pytest.fixture(scope="module")
 def host(directory):
-    bind_mounts = (TREE, Path(sys.prefix), Path(sys.base_prefix), directory)
+    python = (Path(sys.prefix), Path(sys.base_prefix))
+    # The tests attach loop devices after the boot.
+    bind_mounts = (TREE, *python, directory, Path("/dev"))
     with systemd_host(bind_mounts) as booted:
         network = (
             "ip link add eth0 type veth peer name peer0; ip link set peer0 up;"

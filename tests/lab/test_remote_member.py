@@ -119,7 +119,7 @@ def _install(remote: SystemdNode) -> None:
     files = (ROOT / "packaging/systemd").glob("*.service")
     units = {e.name: e.read_text().replace("/usr/bin", str(BIN)) for e in files}
     remote.system.add({**units, "worker.service": "[Service]\nExecStart=sleep 1000\n"})
-    remote.systemctl("add-wants", "lab.target", "clusterd", "clusterd-drain")
+    remote.systemctl("add-wants", "multi-user.target", "clusterd", "clusterd-drain")
     remote.systemctl("start", "clusterd", "clusterd-drain")
 
 

@@ -19,6 +19,7 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
 from clusterd.views.failover import NEEDS_FENCING
+from scripts.lab.forming import init_and_join
 from scripts.lab.host import Host, LabError
 from scripts.lab.topology import Lab
 from scripts.lab.waiting import wait_until
@@ -136,12 +137,12 @@ class Cluster:
         `timing` names a profile; if empty, the first node chooses. The nodes in
         `remotes` join as remote members, with `labels`.
         """
-        first, *others = (each for each in self.lab.nodes if each not in self.remotes)
-        chosen = ("--timing", timing) if timing else ()
-        self.ctl(first, "cluster", "init", "--cluster", "demo", *chosen)
-        self.wait("a coordinator", self.has_quorum, 10.0)
-        for node in others:
-            self.ctl(node, "cluster", "join", self.token())
+        init_and_join(
+            lambda node, *words: self.ctl(node, *words).stdout,
+            [each for each in self.lab.nodes if each not in self.remotes],
+            *("--cluster", "demo"),
+            *(("--timing", timing) if timing else ()),
+        )
         if self.remotes:
             self.join_remotes(self.remotes, *labels)
         self.wait("all nodes online", lambda: self.has_all_nodes(self.status()), 30.0)

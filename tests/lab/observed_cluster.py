@@ -62,14 +62,10 @@ class ObservedCluster:
 
 
 def _bootstrap(cluster: Cluster, client: Host) -> None:
-    first, *others = cluster.lab.nodes
     for node in cluster.lab.nodes:
         beacon.install(node)
     cluster.start_all()
-    cluster.ctl(first, "cluster", "init", "--cluster", "demo", "--timing", "fast")
-    cluster.wait("a coordinator", cluster.has_quorum, 10.0)
-    for node in others:
-        cluster.ctl(node, "cluster", "join", cluster.token())
+    cluster.form(timing="fast")
     configure(cluster, client)
 
 

@@ -4,7 +4,6 @@ Three full members with watchdogs and a remote member, which is also the client.
 """
 
 import contextlib
-import json
 import os
 import shutil
 import subprocess
@@ -17,6 +16,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from scripts.lab.forming import form_on_rack
 from scripts.lab.rack import NETWORK, Rack, cgroup2_root
 from scripts.lab.traffic import Traffic
 from scripts.lab.waiting import wait_until
@@ -119,25 +119,10 @@ def attempt(host, command):
 
 
 def form(hosts):
-    first, *others, remote = hosts
+    *voters, remote = hosts
     remote.watchdog_timeout = 36.0
-    ctl = ("clusterctl", "cluster")
-    first.run(*ctl, "init", "--timing=default", f"--address={first.address}")
-    for host in (*others, remote):
-        kind = ["--remote"] if host is remote else []
-        token = json.loads(first.run(*ctl, "token", "-ojson", *kind))["token"]
-        host.run(*ctl, "join", token)
-
-    def states():
-        nodes = json.loads(first.run("clusterctl", "node", "list", "-ojson"))["items"]
-        return [each["state"] for each in nodes]
-
-    wait_until(
-        "all are online",
-        lambda: states() == ["online"] * len(hosts),
-        timeout=60,
-        interval=0.5,
-    )
+    form_on_rack(voters, "--timing=default", remotes=[remote])
+    first = voters[0]
     first.run("clusterctl", "config", "apply", "/lab/cluster.yaml", "--yes", "--wait")
 
 

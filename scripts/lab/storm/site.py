@@ -20,6 +20,7 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from scripts.lab import power_switch
 from scripts.lab.address_observer import socket_in
+from scripts.lab.forming import form_on_rack
 from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Host, Rack, call
 from scripts.lab.storm import postgres, workload
@@ -213,14 +214,12 @@ class Site:
 
     def form(self, *, timing: str, has_fencing: bool) -> None:
         """Create the cluster and apply the first configuration."""
-        address = self.hosts[VOTERS[0]].address
-        option = f"--timing={timing}" if timing else ""
-        self.ctl(f"cluster init --cluster=storm --address={address} {option}")
-        for node in NODES[1:]:
-            option = "--remote" if node == REMOTE else ""
-            token = json.loads(self.ctl(f"cluster token -o json {option}"))["token"]
-            self.ctl(f"cluster join {token}", node=node)
-        self.ctl(f"wait {REMOTE} --for online")
+        form_on_rack(
+            [self.hosts[each] for each in VOTERS],
+            "--cluster=storm",
+            *([f"--timing={timing}"] if timing else []),
+            remotes=[self.hosts[REMOTE]],
+        )
         self.hosts[DASHBOARD_NODE].run("systemctl", "enable", "--now", "clusterd-web")
         self.ctl("user create observer --role read")
         token = self.ctl("user token observer -o json")

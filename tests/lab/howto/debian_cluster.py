@@ -2,7 +2,6 @@
 
 import compileall
 import contextlib
-import json
 import shutil
 import sys
 import time
@@ -13,6 +12,7 @@ from pathlib import Path
 import clusterd
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import ROOT
+from scripts.lab.forming import form_on_rack
 from scripts.lab.rack import Rack, call
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import NETWORK, VIP
@@ -183,14 +183,7 @@ def corosync_setup(hosts):
 
 def form_cluster(cluster):
     """Create a cluster of all hosts, without resources."""
-    first, *others = cluster.rack.hosts
-    options = ("--cluster=prod", "--timing=default", f"--address={first.address}")
-    first.run("clusterctl", "cluster", "init", *options)
-    for host in others:
-        token = json.loads(first.run("clusterctl", "cluster", "token", "-o", "json"))
-        address = f"--address={host.address}"
-        host.run("clusterctl", "cluster", "join", token["token"], address)
-        first.run("clusterctl", "wait", host.name, "--for=online")
+    form_on_rack(cluster.rack.hosts, "--cluster=prod", "--timing=default")
 
 
 def _write_image(shared, packages):

@@ -1,7 +1,6 @@
 """Execute the how-tos on agents and managed files, after `clusterd install`."""
 
 import compileall
-import json
 import sys
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 
 import clusterd
 from scripts.lab.cluster import ROOT
+from scripts.lab.forming import form_on_rack
 from scripts.lab.rack import Rack
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
 from tests.lab.systemd_host import can_boot_systemd
@@ -35,14 +35,7 @@ def hosts(tmp_path):
         for host in rack.hosts:
             host.await_boot()
             host.run(f"{sys.prefix}/bin/clusterd", "install", timeout=TIMEOUT)
-        first, *others = rack.hosts
-        options = ("--timing=default", f"--address={first.address}")
-        first.run("clusterctl", "cluster", "init", "--cluster=prod", *options)
-        for host in others:
-            token = json.loads(first.run("clusterctl", "cluster", "token", "-ojson"))
-            address = f"--address={host.address}"
-            host.run("clusterctl", "cluster", "join", token["token"], address)
-            first.run("clusterctl", "wait", host.name, "--for=online")
+        form_on_rack(rack.hosts, "--cluster=prod", "--timing=default")
         yield {each.name: each for each in rack.hosts}
 
 

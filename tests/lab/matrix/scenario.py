@@ -13,6 +13,7 @@ from pathlib import Path
 
 import clusterd
 from clusterd.api.client import ApiError, LocalClient
+from scripts.lab.forming import form_on_rack
 from scripts.lab.host import LabError
 from scripts.lab.rack import Rack
 from scripts.lab.waiting import wait_until
@@ -122,14 +123,7 @@ class Scenario:
 
     def form_cluster(self):
         """Bootstrap the cluster and join the other hosts."""
-        ctl = self.first_host.run
-        ctl(
-            *("clusterctl", "cluster", "init", "--cluster=matrix", "--timing=fast"),
-            f"--address={self.first_host.address}",
-        )
-        for host in self.rack.hosts[1:]:
-            token = json.loads(ctl("clusterctl", "cluster", "token", "-o", "json"))
-            host.run("clusterctl", "cluster", "join", token["token"])
+        form_on_rack(self.rack.hosts, "--cluster=matrix", "--timing=fast")
         wait_until(
             "all nodes online",
             lambda: not self._unsettled(),

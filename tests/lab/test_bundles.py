@@ -14,8 +14,6 @@ from tests.lab.container_store import store_setup_script
 from tests.lab.galera import is_serving
 from tests.lab.test_third_party_clustering import (
     AGENTS,
-    GALERA,
-    PREPARE_GALERA,
     requires,
     running_cluster,
     start_node,
@@ -59,6 +57,46 @@ CIB = f"""\
 </constraints></configuration><status/></cib>
 """
 """In TripleO's style: one bundle like Redis, and one exclusive like Cinder's."""
+
+GALERA = """\
+cluster: {name: demo}
+resources:
+  db:
+    agent: ocf:heartbeat:galera
+    params:
+      binary: /usr/bin/mysqld_safe
+      config: /srv/my.cnf
+      datadir: /srv/mysql
+      log: /srv/mysql/log
+      pid: /run/mysqld/mysqld.pid
+      socket: /run/mysqld/mysqld.sock
+      wsrep_cluster_address: gcomm://n1,n2,n3
+      check_user: root
+    operations:
+      promote: {timeout: 120s}
+      monitor:
+        - {interval: 3s, role: promoted}
+        - {interval: 4s, role: unpromoted}
+"""
+PREPARE_GALERA = """\
+mkdir -p /run/mysqld
+chown mysql /run/mysqld
+cat >/srv/my.cnf <<END
+[mysqld]
+binlog_format=ROW
+innodb_autoinc_lock_mode=2
+innodb_buffer_pool_size=16M
+bind-address=0.0.0.0
+wsrep_on=ON
+wsrep_provider=/usr/lib/galera/libgalera_smm.so
+wsrep_cluster_name=demo
+wsrep_cluster_address=gcomm://n1,n2,n3
+wsrep_node_name=$(hostname)
+wsrep_sst_method=rsync
+END
+[ -d /srv/mysql ] || mariadb-install-db --defaults-file=/srv/my.cnf --user=mysql \\
+    --datadir=/srv/mysql --auth-root-authentication-method=normal --wsrep-on=OFF
+"""
 
 GALERA_BUNDLE = f"""\
 bundles:
@@ -170,7 +208,7 @@ def test_clusterlabs_galera_agent_bootstraps_and_rejoins_in_a_bundle(
     store: str, own: str
 ) -> None:
     requires("mariadbd", "mysqld_safe", "rsync")
-    configuration = GALERA.partition("clones:")[0] + GALERA_BUNDLE + own
+    configuration = GALERA + GALERA_BUNDLE + own
     prepare = store + PREPARE_GALERA
 
     with running_cluster(configuration, prepare) as cluster:

@@ -1,4 +1,4 @@
-"""The ClusterLabs agents for Galera and RabbitMQ in a real cluster."""
+"""The ClusterLabs agent for RabbitMQ in a real cluster."""
 
 import json
 import os
@@ -12,7 +12,6 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import lab
-from tests.lab.galera import is_serving, sql
 
 AGENTS = Path("/usr/lib/ocf/resource.d/heartbeat")
 pytestmark = [
@@ -22,48 +21,6 @@ pytestmark = [
 ]
 
 TIMEOUT = 200.0
-
-GALERA = """\
-cluster: {name: demo}
-resources:
-  db:
-    agent: ocf:heartbeat:galera
-    params:
-      binary: /usr/bin/mysqld_safe
-      config: /srv/my.cnf
-      datadir: /srv/mysql
-      log: /srv/mysql/log
-      pid: /run/mysqld/mysqld.pid
-      socket: /run/mysqld/mysqld.sock
-      wsrep_cluster_address: gcomm://n1,n2,n3
-      check_user: root
-    operations:
-      promote: {timeout: 120s}
-      monitor:
-        - {interval: 3s, role: promoted}
-        - {interval: 4s, role: unpromoted}
-clones:
-  dbs: {resource: db, promotable: true, promoted-max: 3}
-"""
-PREPARE_GALERA = """\
-mkdir -p /run/mysqld
-chown mysql /run/mysqld
-cat >/srv/my.cnf <<END
-[mysqld]
-binlog_format=ROW
-innodb_autoinc_lock_mode=2
-innodb_buffer_pool_size=16M
-bind-address=0.0.0.0
-wsrep_on=ON
-wsrep_provider=/usr/lib/galera/libgalera_smm.so
-wsrep_cluster_name=demo
-wsrep_cluster_address=gcomm://n1,n2,n3
-wsrep_node_name=$(hostname)
-wsrep_sst_method=rsync
-END
-[ -d /srv/mysql ] || mariadb-install-db --defaults-file=/srv/my.cnf --user=mysql \\
-    --datadir=/srv/mysql --auth-root-authentication-method=normal --wsrep-on=OFF
-"""
 
 RABBITMQ = """\
 cluster: {name: demo}
@@ -121,27 +78,6 @@ def requires(*programs: str) -> None:
     for each in programs:
         if shutil.which(each, path="/usr/sbin:/usr/bin") is None:
             pytest.skip(f"{each} is not installed")
-
-
-def test_galera_node_rejoins_with_the_writes_it_missed() -> None:
-    requires("mariadbd", "mysqld_safe", "rsync")
-
-    def serves() -> bool:
-        return is_serving(cluster)
-
-    with running_cluster(GALERA, PREPARE_GALERA) as cluster:
-        first, second, _ = cluster.lab.nodes
-        cluster.wait("a cluster of three", serves, TIMEOUT)
-
-        first.power_off()
-        cluster.wait("a cluster of two", serves, TIMEOUT)
-        sql(second, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
-        sql(second, "INSERT INTO shop.t VALUES (7)")
-        first.power_on()
-        start_node(cluster, first, PREPARE_GALERA)
-
-        cluster.wait("a cluster of three again", serves, TIMEOUT)
-        assert sql(first, "SELECT i FROM shop.t") == "7"
 
 
 def rabbitmqctl(node: Host, *words: str) -> str:

@@ -106,14 +106,31 @@ class Site:
         """Return what has happened since the previous call."""
         self.await_service()
         writes = self._writes(self._since)
-        stored = call(*self.hosts.rack.on_switch, "sh", "-c", self.kind.read).split()
         result = Result(
             outage=max(b - a for a, b in pairwise([self._since, *writes.values()])),
-            lost=len(writes.keys() - set(stored)),
+            lost=len(writes.keys() - self.stored()),
             manual=self._manual,
         )
         self._since, self._manual = max(writes.values()), 0
         return result
+
+    def stored(self, address=VIP):
+        """Return the numbers that the server at an address has."""
+        read = self.kind.read.replace(VIP, address)
+        return set(call(*self.hosts.rack.on_switch, "sh", "-c", read).split())
+
+    def await_copies(self):
+        """Wait until every server has what the primary has now, and return that."""
+        wanted = self.stored()
+
+        def are_complete():
+            with contextlib.suppress(LabError):  # A replica may refuse while it loads.
+                return all(
+                    wanted <= self.stored(e.address) for e in self.hosts.rack.hosts
+                )
+
+        self._wait("the writes on all servers", are_complete)
+        return wanted
 
     def boot(self, *hosts):
         for host in hosts:

@@ -130,7 +130,7 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
     """Asynchronous replication may lose the writes that were in transit."""
     kind = KINDS[name]
     with running_site(tmp_path, kind, Clusterd()) as site:
-        former = site.primary()
+        former, replicated = site.primary(), site.await_copies()
 
         faults.power_cut(site)
         if kind.rebuild:
@@ -139,6 +139,8 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
 
         assert site.primary() is not former
         assert site.result().lost <= may_lose
+        # The former primary also gets the writes that it missed.
+        assert replicated < site.await_copies()
         if name == "redis":  # Its agent starts the server with `su`, in a session.
             faults.reboot(site)
             history = shell(site.primary(), "clusterctl history")

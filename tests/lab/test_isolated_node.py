@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
-from signal import SIGSTOP
+from signal import SIGCONT, SIGSTOP
 
 import pytest
 
@@ -62,6 +62,7 @@ END
         ;;
 esac
 """
+HEAL = "rm -f /srv/slow-* /srv/waiting; nft delete table inet storm; true"
 CONFIGURATION = f"""\
 cluster: {{name: demo}}
 resources:
@@ -73,8 +74,8 @@ resources:
 """
 
 
-@pytest.fixture
-def cluster() -> Iterator[Cluster]:
+@pytest.fixture(scope="module")
+def shared() -> Iterator[Cluster]:
     """Run the address, the server and the file system on three nodes."""
     with lab() as built:
         made = Cluster(built)
@@ -85,12 +86,25 @@ def cluster() -> Iterator[Cluster]:
             agent.chmod(0o755)
         for node in built.nodes:
             (node.disk / "srv/data").mkdir()
-            made.start(node)
+        made.start_all()
         made.form()
         file = built.directory / "cut-off.yaml"
         file.write_text(CONFIGURATION)
         made.apply(file)
         yield made
+
+
+@pytest.fixture
+def cluster(shared: Cluster) -> Iterator[Cluster]:
+    """Provide the converged cluster, and end the test's faults afterwards."""
+    shared.wait("all runs", lambda: shared.is_converged(shared.status()), TIMEOUT)
+    yield shared
+    for node in shared.lab.nodes:
+        node.run(["sh", "-c", HEAL])
+        node.send_signal(SIGCONT, CLUSTERD_PROCESSES)
+        node.reconnect()
+    shared.wait("all nodes", lambda: shared.has_all_nodes(shared.status()), TIMEOUT)
+    shared.ctl(shared.lab.nodes[0], "cleanup", "--yes", "--wait")
 
 
 def holder(cluster: Cluster, name: str, besides: Host | None = None) -> Host | None:

@@ -33,8 +33,13 @@ def boot(cluster: Cluster, nodes: list[Host]) -> None:
         list(pool.map(cluster.start, nodes))
 
 
+def is_waiting_for(cluster: Cluster, node: Host) -> bool:
+    """Return whether `status` gives the agent's reason for not bootstrapping."""
+    return f"waiting for {node.name}, whose data" in str(cluster.status())
+
+
 def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
-    """The node that missed the last write must not bootstrap the cluster."""
+    """No node may bootstrap the cluster while one with newer data may be missing."""
     first, second, third = cluster.lab.nodes
     cluster.wait("a cluster of three", lambda: is_serving(cluster), TIMEOUT)
     sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
@@ -46,9 +51,18 @@ def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
     assert sql(second, "SELECT i FROM shop.t") == "1\n2"
     second.power_off()
     third.power_off()
-    boot(cluster, [first, second, third])
+    boot(cluster, [first, second])
+
+    cluster.wait("the wait for n3", lambda: is_waiting_for(cluster, third), TIMEOUT)
+    assert [sql(each, "SELECT 1") for each in (first, second)] == ["", ""]
+    boot(cluster, [third])
 
     cluster.wait("a cluster of three again", lambda: is_serving(cluster), TIMEOUT)
     assert [sql(each, "SELECT i FROM shop.t") for each in cluster.lab.nodes] == [
         "1\n2"
     ] * 3
+
+    cluster.ctl(first, "cleanup", "--yes", "--wait", timeout=TIMEOUT)
+    cluster.ctl(first, "resource", "stop", "dbs", "--yes", "--wait", timeout=TIMEOUT)
+    assert [each.pids("mariadbd") for each in cluster.lab.nodes] == [[], [], []]
+    assert cluster.status()["failures"] == []

@@ -1,4 +1,4 @@
-"""The README's installation, as printed, on hosts with little more than systemd."""
+"""The README and the tutorial, as printed, on hosts with little more than systemd."""
 
 import re
 import shutil
@@ -14,6 +14,7 @@ from scripts.lab.cluster import ROOT
 from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
 from scripts.lab.waiting import wait_until
 from tests.lab.debian import can_install_packages, index_repository
+from tests.lab.howto.page import follow
 from tests.lab.tutorial import blocks, split_prompt
 from tests.source_tree import copy_source
 
@@ -26,6 +27,7 @@ pytestmark = [
 ]
 
 README = ROOT / "README.md"
+TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
 VIP = f"{NETWORK}.10"
 TIMEOUT = 300.0
 FIRST_BOOT = """
@@ -79,22 +81,27 @@ def shell(host, script):
     return host.run("setsid", "--wait", "sh", "-ec", script, timeout=TIMEOUT)
 
 
-def follow_readme(hosts):
+def readme_steps():
+    """Return the host and the command of each step; the first is the installation."""
     steps = next(each for each in blocks(README) if each.kind == "console")
-    tokens = []
-    for name, printed in map(split_prompt, steps.lines):
-        command = printed
-        for number, token in enumerate(tokens, start=1):
-            command = command.replace(f"TOKEN-{number}", token)
-        chosen = [each for each in hosts if name in ("all", each.name)]
-        with ThreadPoolExecutor() as pool:
-            output, *_ = pool.map(shell, chosen, [command] * len(chosen))
-        if "cluster token" in command:
-            tokens += re.findall(r"^\S{40,}$", output, re.MULTILINE)
+    return list(map(split_prompt, steps.lines))
+
+
+def follow_readme(hosts, cut_power):
+    steps = "".join(f"{name}# {command}\n" for name, command in readme_steps()[1:])
+    follow(f"```console\n{steps}```", hosts, {})
+    cut_power()
+
+
+def follow_tutorial(hosts, cut_power):
+    text = TUTORIAL.read_text().replace(
+        "```fault\npower-cut\n```", "<!-- test: cut -->"
+    )
+    follow(text, hosts, {"cut": cut_power})
 
 
 def await_servers(rack, hosts):
-    """Wait until six requests in a row succeed and reach exactly these hosts."""
+    """Wait until six requests in a row succeed and reach these hosts equally."""
 
     def is_served():
         fetch = [*rack.on_switch, "env", "-i", sys.executable, "-c", FETCH]
@@ -102,18 +109,33 @@ def await_servers(rack, hosts):
             fetch, capture_output=True, text=True, check=False
         ).stdout
         servers = re.findall(r"served by (\w+)", pages)
-        return len(servers) == 6 and set(servers) == {each.name for each in hosts}
+        return sorted(servers) == sorted([e.name for e in hosts] * (6 // len(hosts)))
 
     wait_until("every host serves the page", is_served, timeout=TIMEOUT, interval=1.0)
 
 
+def test_readme_has_the_steps_of_the_tutorial_with_options_for_its_answers():
+    typed = (e.lines[0] for e in blocks(TUTORIAL) if e.kind == "console")
+    tutorial = list(map(split_prompt, typed))
+    readme = [
+        (name, re.sub(r" --cluster web$| --yes$", "", command))
+        for name, command in readme_steps()[1:]
+    ]
+
+    assert readme == tutorial[:6]
+    assert readme[-1] == ("n1", "clusterctl status")
+
+
 @pytest.mark.parametrize(
-    "releases",
-    [("13", "13", "13"), pytest.param(("12", "13", "12"), marks=pytest.mark.long)],
-    ids="-".join,
+    ("follow_page", "releases"),
+    [
+        (follow_tutorial, ("13", "13", "13")),
+        pytest.param(follow_readme, ("12", "13", "12"), marks=pytest.mark.long),
+    ],
+    ids=["tutorial", "readme"],
 )
-def test_readme_gives_a_service_that_survives_a_power_cut(
-    tmp_path, repository, releases
+def test_page_gives_a_service_that_survives_a_power_cut(
+    tmp_path, repository, follow_page, releases
 ):
     with Rack(tmp_path, hosts=3) as rack:
         for release in set(releases):
@@ -130,14 +152,19 @@ def test_readme_gives_a_service_that_survives_a_power_cut(
             route = ("ip", "route", "add", "default", "via", f"{NETWORK}.1")
             call("nsenter", f"--target={host.pid}", "--net", *route)
 
-        follow_readme(rack.hosts)
-
-        await_servers(rack, rack.hosts)
+        _, install = readme_steps()[0]
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda host: shell(host, install), rack.hosts))
         for path in (
             "clusterd/prometheus/clusterd.rules.yaml",
             "ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml",
         ):
             shell(rack.hosts[0], f"test -s /usr/share/{path}")
-        (holder,) = (e for e in rack.hosts if f"{VIP}/" in shell(e, "ip address"))
-        holder.power_off()
-        await_servers(rack, [each for each in rack.hosts if each is not holder])
+
+        def cut_power():
+            await_servers(rack, rack.hosts)
+            (holder,) = (e for e in rack.hosts if f"{VIP}/" in shell(e, "ip address"))
+            holder.power_off()
+            await_servers(rack, [each for each in rack.hosts if each is not holder])
+
+        follow_page({each.name: each for each in rack.hosts}, cut_power)

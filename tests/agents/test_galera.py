@@ -128,6 +128,7 @@ def _form(nodes: tuple[Resource, Resource]) -> None:
     _sql(nodes[0], "CREATE TABLE shop.t (i INT PRIMARY KEY, j INT)")
 
 
+@pytest.mark.long
 def test_cluster_bootstraps_joins_and_survives_a_full_outage(
     nodes: tuple[Resource, Resource], board: Cluster
 ) -> None:

@@ -227,7 +227,9 @@ class Postgres:
         wait_until(
             f"PostgreSQL on {name} exits", has_crashed, timeout=60, error=LabError
         )
-        return host.path(ballast).unlink
+        # By way of the switch, because the host may be fenced meanwhile.
+        disk = f"/proc/{self._rack.switch_pid}/root{self._rack.shared}/pg/{name}"
+        return Path(disk, "ballast").unlink
 
     def diverged(self, allowed: Collection[str]) -> list[str]:
         """Return the servers that do not follow, and have missed a promotion.

@@ -20,7 +20,13 @@ from scripts.lab.storm.inspection import (
     current_placement,
     inspect,
 )
-from scripts.lab.storm.schedule import Injection, Placement, Plan, silenced_nodes
+from scripts.lab.storm.schedule import (
+    SCENARIOS,
+    Injection,
+    Placement,
+    Plan,
+    silenced_nodes,
+)
 from scripts.lab.storm.sightings import Views
 from scripts.lab.storm.site import Site
 from scripts.lab.storm.workload import VOTERS, Tree
@@ -78,6 +84,8 @@ class RoundRunner:
         history = site.read("history", since_wall=began, limit=1000)["entries"]
         lost = [each["node"] for each in history if each["kind"] == "node-lost"]
         silenced = silenced_nodes(plan.injections)
+        if plan.command in SCENARIOS and plan.node in site.fenced:
+            silenced.add(plan.node)  # A failed stop is a reason for fencing.
         if found := checks.check_losses(lost, site.fenced, silenced):
             raise ViolationError(*found)
         if site.read("status")["failures"]:

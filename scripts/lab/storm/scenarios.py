@@ -171,6 +171,8 @@ def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
     await_clean(site, "with a full data disk", problems, timeout=timeout)
     runner.log(f"heal: {plan.node} data disk full")
     heal()
+    site.hosts[plan.node].power_on()  # It may have been fenced.
+    site.hosts[plan.node].await_boot()
     site.impaired.clear()
     site.rebuild_postgres(plan.node)
     runner.await_recovery("after the rebuild")

@@ -256,6 +256,10 @@ class Postgres:
                 found.append(name)
         return found
 
+    def note_rebuild(self, name: str) -> None:
+        """Record that a server has the primary's data, and so has not diverged."""
+        self._followed.pop(name, None)
+
     def _write(self) -> None:
         for number in itertools.count(1):
             if self._ended.wait(_PAUSE):

@@ -167,6 +167,8 @@ class Site:
         self.hosts[node].run("sh", "-ec", script)
         self.ctl(f"cleanup {postgres.CLONE} --yes --wait", may_fail=True)
         self.ctl(f"resource unban {postgres.CLONE} {node} --yes --no-wait")
+        assert self.postgres is not None
+        self.postgres.note_rebuild(node)
         self.rebuilt += 1
 
     def switch_power(self, _feed: str, action: str, node: str) -> int:

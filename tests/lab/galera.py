@@ -48,13 +48,15 @@ def skip_reason() -> str:
     return ""
 
 
-def run_galera(cluster: Cluster) -> None:
+def run_galera(cluster: Cluster, *, standby: Host | None = None) -> None:
     """Form a cluster of fresh hosts and configure an empty Galera database."""
     nodes = cluster.lab.nodes
     for node in nodes:
         (node.disk / "srv/my.cnf").write_text(_SERVER)
         cluster.start(node)
     cluster.form()
+    if standby:
+        cluster.ctl(standby, "standby", standby.name, "--yes", "--no-wait")
     expected = cluster.lab.directory / "galera.yaml"
     members = " ".join(f"{each.name}={each.address}" for each in nodes)
     expected.write_text(_CONFIGURATION % members)

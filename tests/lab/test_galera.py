@@ -18,10 +18,10 @@ pytestmark = [
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """Form a cluster with an empty Galera database."""
+    """Form a cluster with an empty Galera database, and with n3 in standby."""
     with lab(nodes=3) as built:
         made = Cluster(built)
-        run_galera(made)
+        run_galera(made, standby=built.nodes[2])
         yield made
 
 
@@ -39,8 +39,11 @@ def is_waiting_for(cluster: Cluster, node: Host) -> bool:
 
 
 def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
-    """No node may bootstrap the cluster while one with newer data may be missing."""
+    """The bootstrap waits for all nodes, and is not by one that missed a write."""
     first, second, third = cluster.lab.nodes
+    cluster.wait("the wait for n3", lambda: is_waiting_for(cluster, third), TIMEOUT)
+    assert [sql(each, "SELECT 1") for each in (first, second)] == ["", ""]
+    cluster.ctl(first, "online", third.name, "--yes", "--no-wait")
     cluster.wait("a cluster of three", lambda: is_serving(cluster), TIMEOUT)
     sql(first, "CREATE DATABASE shop; CREATE TABLE shop.t (i INT PRIMARY KEY)")
     sql(second, "INSERT INTO shop.t VALUES (1)")
@@ -51,11 +54,7 @@ def test_no_write_is_lost_when_all_nodes_lose_power(cluster: Cluster) -> None:
     assert sql(second, "SELECT i FROM shop.t") == "1\n2"
     second.power_off()
     third.power_off()
-    boot(cluster, [first, second])
-
-    cluster.wait("the wait for n3", lambda: is_waiting_for(cluster, third), TIMEOUT)
-    assert [sql(each, "SELECT 1") for each in (first, second)] == ["", ""]
-    boot(cluster, [third])
+    boot(cluster, [first, second, third])
 
     cluster.wait("a cluster of three again", lambda: is_serving(cluster), TIMEOUT)
     assert [sql(each, "SELECT i FROM shop.t") for each in cluster.lab.nodes] == [

@@ -82,7 +82,7 @@ async def release_alone(engine: AnyEngine, author: str) -> None:
     In a split brain it may still have a leader. It then drains first, because the end
     of a lease does not stop every resource, and the leader would start them again.
     """
-    facts = engine.machine.facts(boot_time())
+    facts = engine.machine.facts(steady_time())
     if facts.diverged and facts.leader is not None:
         await drain(engine, author)
     await release_lease(engine)

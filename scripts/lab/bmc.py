@@ -70,7 +70,7 @@ class Bmc:
         """Boot the node, as its power button would."""
         if not self._node.is_up:
             self._record("on")
-            self._node.boot()
+            self._node.power_on()
             self._cluster.launch(self._node)
 
     def stop(self) -> None:
@@ -108,7 +108,7 @@ class Bmc:
                     self.power_on()
                 elif wanted == "0" and self._node.is_up:
                     self._stopping.wait(self.off_delay)
-                    self._node.power_cut()
+                    self._node.power_off()
                     self._record("off")
 
     def _record(self, state: str) -> None:

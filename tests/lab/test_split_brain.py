@@ -55,14 +55,14 @@ def test_split_brain_is_reported_and_ends_when_one_side_leaves(recovers) -> None
         file = built.directory / "pair.yaml"
         file.write_text(ADDRESS + DATA)
         cluster.ctl(kept, "config", "apply", str(file), "--yes")
-        other.black_hole()
+        other.cut_off()
         confirm = ("node", "confirm-off")
         forced = ("cluster", "recover") if recovers else (*confirm, other.name)
         _force(cluster, kept, *forced)
         _force(cluster, other, *confirm, kept.name)
         cluster.wait("two holders", lambda: all(_held(kept) + _held(other)), TIMEOUT)
 
-        other.end_black_hole()
+        other.reconnect()
 
         cluster.wait(
             "both to report it",

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from scripts.lab.rack import wait_until
+from scripts.lab.waiting import wait_until
 from tests.lab.databases import site as faults
 from tests.lab.databases.kinds import ALLOW_WRITER, EXAMPLE, KINDS, PAGE
 from tests.lab.databases.managers import Clusterd
@@ -75,30 +75,34 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
 
 def fall_behind(site, replica):
     """Let a replica keep streaming, but without the rows that are written from now."""
-    shell(site.entry(replica), f"echo '{SLOW_LINK}' | nft -f -")
+    shell(replica, f"echo '{SLOW_LINK}' | nft -f -")
     filler = "CREATE TABLE filler AS SELECT generate_series(1, 200000)"
-    shell(site.entry(site.primary()), f"su - postgres -c \"psql -c '{filler}'\"")
+    shell(site.primary(), f"su - postgres -c \"psql -c '{filler}'\"")
     site.await_service()
 
 
 def fail_beside_a_lagging_replica(site, primary, replica):
     """Check that it is not promoted, although it has the only positive score."""
-    entry = site.entry(replica)
 
     def score(node):
-        listed = shell(entry, f"clusterctl node attr list {node}")
+        listed = shell(replica, f"clusterctl node attr list {node}")
         return int(re.search(r"master-postgres\D*?(-?\d+)", listed)[1])
 
     def is_held_back():
-        status = json.loads(shell(entry, "clusterctl status -o json || true"))
+        status = json.loads(shell(replica, "clusterctl status -o json || true"))
         waits = status.get("waits", ())
         return len(waits) == 1 and "--override outdated" in waits[0]["text"]
 
-    wait_until("a negative score in standby", lambda: score("n1") < 0, TIMEOUT, 1.0)
+    wait_until(
+        "a negative score in standby",
+        lambda: score("n1") < 0,
+        timeout=TIMEOUT,
+        interval=1.0,
+    )
     assert score(replica.name) > 0
     primary.power_off()
-    shell(entry, "nft delete table inet slow")
-    wait_until("the wait for an override", is_held_back, TIMEOUT, 1.0)
+    shell(replica, "nft delete table inet slow")
+    wait_until("the wait for an override", is_held_back, timeout=TIMEOUT, interval=1.0)
     assert site.primary() is None
 
 

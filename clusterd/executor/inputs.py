@@ -81,8 +81,8 @@ class AgentExited:
     """For `RunAgent.inspect`: the release class that this node can enforce."""
     evidence_detail: str = ""
     leftovers: tuple[str, ...] | None = None
-    """After a `leased` stop: what the host still has of the resource. None: the runner
-    did not look. It turns a successful stop that leaves something into a failure."""
+    """After the stop of an exclusive resource: what the host still has of it. None: the
+    runner did not look. It reports a stop that leaves something as a failure."""
     removed: tuple[str, ...] | None = None
     """For `RunAgent.forced`: what the runner ended by force. None: not known."""
 

@@ -46,6 +46,11 @@ class Run:
     """The stop operation has `on-fail: ignore`: leftovers do not fail it."""
 
     @property
+    def is_exclusive(self) -> bool:
+        """Whether another node may start the resource once this one has stopped it."""
+        return self.leased or self.release is not None
+
+    @property
     def is_teardown(self) -> bool:
         """Whether the teardown makes this call, after the lease has ended."""
         return self.environment.get("CLUSTERD_TEARDOWN") == "1"
@@ -126,7 +131,7 @@ class Exited:
     evidence_detail: str = ""
     """What was found, for operators: `unit web.service`, `192.0.2.9 on eth0`."""
     leftovers: tuple[str, ...] | None = None
-    """After a `leased` stop, whatever its outcome: what the host still has of the
+    """After an exclusive stop, whatever its outcome: what the host still has of the
     resource, in words. None: the runner did not look, or could not."""
     removed: tuple[str, ...] | None = None
     """For `Run.forced`: the processes and addresses that the runner ended by force.

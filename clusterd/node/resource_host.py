@@ -22,7 +22,7 @@ from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
 from clusterd.membership.renewals import Renewals
 from clusterd.model.backoff import configured_on_fail
-from clusterd.model.exclusive import release_setting
+from clusterd.model.exclusive import release_of, release_setting
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState
 from clusterd.model.names import history_name
@@ -268,17 +268,24 @@ class ResourceHost:
         self, run: executor_effects.RunAgent
     ) -> executor_effects.RunAgent:
         """Tell the runner what to check, by the present configuration and class."""
-        if not run.leased:
-            return run
         state, name = self._state(), history_name(run.instance)
+        history = state.status.of(self._name, name)
         if run.recheck:
-            history = state.status.of(self._name, name)
             record = None if history is None else history.protection
             is_wanted = record is not None and record.relies_on_known_processes
             run = replace(run, recheck=is_wanted and state.format >= FORMAT_4)
         primitive = state.configuration.primitive(name)
         if primitive is None:
             return run  # A removed resource keeps its last settings.
+        if not run.leased:
+            if release_of(state.configuration, name) is None:
+                return run
+            # Under `freeze` it is exclusive without a lease, so its stop counts too.
+            pending = history.pending if history is not None else ()
+            finds_evidence = any(
+                e.operation_id == run.run and e.finds_evidence for e in pending
+            )
+            run = replace(run, inspect=finds_evidence)
         release, is_explicit = release_setting(state.configuration, name)
         stops = (each for each in primitive.operations if each.name == "stop")
         on_fail = configured_on_fail(state.configuration, stops)

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.sim.agents import Agents, Behavior, Kind
@@ -102,10 +101,8 @@ class ChangeFaults:
         """Let stops do nothing but exit with 0 or 190, in a standby or a partition."""
         node, scenario = self._victim.name, self._scenario
         behavior = self._rng.pick((Behavior.LEAKING, Behavior.DEGRADED))
-        # Nothing checks a route, or a resource without a lease.
-        is_checked = scenario.policy is not NoQuorumPolicy.FREEZE
         for name in scenario.apps:
-            is_seen = is_checked and scenario.kinds[name] is not Kind.ROUTE
+            is_seen = scenario.kinds[name] is not Kind.ROUTE
             if is_seen or behavior is Behavior.DEGRADED:
                 agents.set_behavior(node, name, behavior)
                 self._undo.append(

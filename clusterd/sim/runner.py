@@ -247,7 +247,8 @@ class Runner:
         name = history_name(request.instance)
         is_lowered = request.recheck and not host.has_process(name)
         is_inspected = (request.inspect or is_lowered) and status in _RUNNING
-        is_checked = request.leased and request.action == "stop"
+        is_exclusive = request.leased or request.release is not None
+        is_checked = is_exclusive and request.action == "stop"
         leftovers = host.leftovers(name) if is_checked else None
         is_false = bool(leftovers) and status == 0
         run.result = AgentExited(

@@ -75,9 +75,8 @@ class Node:
                 **dict(environment),
             },
             watch=True,
-            leased=True,
             inspect=inspect,
-            **dict(fields),
+            **{"leased": True, **dict(fields)},
         )
         self.daemon.send(request)
         return request.run
@@ -508,6 +507,15 @@ def test_stop_that_leaves_a_process_fails_until_it_is_killed(any_node, name):
     assert (forced.status, forced.leftovers, forced.removed) == (0, (), left)
     assert any_node.count("sleep 1007") == 0
     assert not any_node.has_stop_record(name)
+
+
+def test_stop_of_an_exclusive_resource_without_a_lease_is_checked(node, name):
+    frozen = {"leased": False, "release": ""}
+    node.script(name, "start", "setsid sleep 1010 &", fields=frozen)
+
+    assert node.stop(name, **frozen).status == 1
+    assert node.stop(name, forced=True, **frozen).leftovers == ()
+    assert node.count("sleep 1010") == 0
 
 
 @pytest.mark.parametrize("script", ["exit 1", "setsid sleep 1008 & exec sleep 1008"])

@@ -152,7 +152,7 @@ class LeftoverCheck:
     def _is_checked(self, request: Run, result: Exited) -> bool:
         """Check stops, and the probes that would otherwise end a failed stop."""
         if request.argv[-1] == "stop":
-            return request.leased
+            return request.is_exclusive
         if request.inspect and _says_stopped(request, result):
             with suppress(OSError):
                 return self._footprint(request).has_failed_stop
@@ -167,7 +167,7 @@ class LeftoverCheck:
     ) -> None:
         if (removed := self._removed.pop(request.run, None)) is not None:
             result = replace(result, removed=_abbreviate(removed))
-        if request.leased:
+        if request.is_exclusive:
             result = self._judge(request, result)
         self._forget_if_stopped(request, result)
         report(result)

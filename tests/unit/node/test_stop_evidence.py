@@ -102,3 +102,15 @@ def test_runner_is_told_the_settings_that_allow_leftovers(more, expected):
     run = world.computers[N1].executed[-1]
 
     assert (run.release, run.ignores_failed_stop) == expected
+
+
+@pytest.mark.parametrize(
+    ("on_doubt", "is_checked"), [("freeze", True), ("keep", False)]
+)
+def test_resource_without_a_lease_is_checked_if_it_is_exclusive(on_doubt, is_checked):
+    world = running(APP.format(more=f"meta: {{on-doubt: {on_doubt}}}"))
+
+    (start,) = (e for e in world.computers[N1].executed if e.action == "start")
+
+    assert not start.leased
+    assert (start.inspect, start.release is not None) == (is_checked, is_checked)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from clusterd.state.formats import FORMAT_3
 from tests.compat.release import each_release, released_tree
 from tests.fakes.console import console
 from tests.process.local_daemon import LocalDaemon, machines
@@ -80,4 +81,4 @@ def test_dry_runs_change_nothing_on_a_released_daemon(release):
         destroy = dry_run_changes(node)["cluster destroy"]
 
     assert destroy.code == 10
-    assert "too old to check" in destroy.stderr
+    assert ("too old to check" in destroy.stderr) == (release.format < FORMAT_3)

@@ -12,7 +12,9 @@ LONG_AFTER = 2_000_000_000.0
 def unpacked(directory: Path, into: Path) -> Path:
     """Unpack the cases; return the directory with xml, scores, dot and expected."""
     with tarfile.open(directory / "cases.tar.xz") as packed:
-        packed.extractall(into, filter="data")
+        # Debian 12's Python 3.11.2 has no filters.
+        packed.extraction_filter = getattr(tarfile, "data_filter", None)
+        packed.extractall(into)  # noqa: S202
     return into
 
 

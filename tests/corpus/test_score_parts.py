@@ -1,6 +1,5 @@
 """In every corpus case, each score equals the sum of its explained components."""
 
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -9,6 +8,7 @@ from clusterd.model.score import add_scores
 from clusterd.policy.decide import decide, execution_date
 from clusterd.policy.explain.score_parts import parts_of
 from tests.cibs import read_cib
+from tests.corpus.cases import unpacked
 
 LONG_AFTER = 2_000_000_000.0
 
@@ -19,8 +19,7 @@ def test_score_parts_add_up_and_have_rules(
     directory = request.config.getoption("--corpus")
     if directory is None:
         pytest.skip("no --corpus given")
-    with tarfile.open(directory / "cases.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpacked(directory, tmp_path)
 
     wrong = [
         told

@@ -87,3 +87,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if program := config.getoption("--haproxy"):
         os.environ["CLUSTERD_TEST_HAPROXY"] = str(program.resolve(strict=True))
+
+
+@pytest.fixture
+def helpers_from_checkout(monkeypatch):
+    """Let child processes import this checkout, and not the installed copy.
+
+    A planner refuses a client in the test's process that has another build.
+    """
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[1]), prepend=os.pathsep)

@@ -29,7 +29,11 @@ from clusterd.planner.server import NICENESS
 from clusterd.policy.plan import plan
 from clusterd.safety.supervision import DEFAULT_LIMITS, HangLimits
 
-pytestmark = [pytest.mark.process, pytest.mark.smoke]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.smoke,
+    pytest.mark.usefixtures("helpers_from_checkout"),
+]
 
 T = TypeVar("T")
 VIP = Primitive(name=ResourceName("vip"), agent=AgentName("ocf", "clusterd", "Dummy"))

@@ -23,7 +23,7 @@ from tests.fakes.lbaas import SETTINGS
 from tests.process.local_daemon import machines
 from tests.unit.api.test_validation_cost import NAME, with_warnings
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.usefixtures("helpers_from_checkout")]
 
 LONG = 120.0
 STAYING = WorkerLimits(idle_seconds=LONG)

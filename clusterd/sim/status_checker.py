@@ -100,7 +100,7 @@ class StatusChecker:
                     self._require_no_quorum(computer, machine, now - since)
             down = list(self._down(machine.state))
             status = self._status(computer, machine) if down else None
-            if status is not None and status["quorum"]["has"]:
+            if status is not None and not status["last_known"]:
                 _require_waits(machine.state, [name for name, _ in down], status)
             if status is not None and status["health"] == "OK":
                 for name, primitive in down:

@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from clusterd.executor.inputs import Input
 from clusterd.membership.heartbeat import LinkMessage
 from clusterd.model.cluster import ClusterState
+from clusterd.model.lineage import Takeover
 from clusterd.model.transition import Transition
 from clusterd.node.state_machine import Conversion
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
@@ -103,6 +104,9 @@ MESSAGES = st.builds(
     reject=st.booleans(),
     reject_hint=NUMBERS,
     context=st.binary(max_size=8),
+    takeovers=st.lists(
+        st.builds(Takeover, number=NUMBERS, raft_id=NUMBERS, term=NUMBERS), max_size=2
+    ).map(tuple),
 )
 
 
@@ -194,7 +198,7 @@ def test_message_strategy_covers_every_field() -> None:
     shape = reflect.shape_of(Message)
 
     assert isinstance(shape, reflect.Record)
-    assert len([each for each in shape.fields if each.name != "responses"]) == 13
+    assert len([each for each in shape.fields if each.name != "responses"]) == 14
 
 
 @given(values_of(Entry), values_of(HardState), values_of(Snapshot))

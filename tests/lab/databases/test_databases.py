@@ -44,7 +44,7 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         def replica_returns():
             site.await_service()
             assert (site.primary(), site.result().lost) == (n1, 0)
-            history = shell(site.entry(n1), "clusterctl history")
+            history = shell(n1, "clusterctl history")
             assert re.search(r"promote of \S+ failed on n3", history), history
             site.boot(n2)
 

@@ -100,7 +100,7 @@ class StatusChecker:
                     self._require_no_quorum(computer, machine, now - since)
             down = list(self._down(machine.state))
             status = self._status(computer, machine) if down else None
-            if status is not None and not status["last_known"]:
+            if status is not None and _is_current(status):
                 _require_waits(machine.state, [name for name, _ in down], status)
             if status is not None and status["health"] == "OK":
                 for name, primitive in down:
@@ -201,6 +201,12 @@ class StatusChecker:
         if status["quorum"]["has"] or not status["last_known"] or first != ["quorum"]:
             text = f"{computer.name} has had no majority for {lasted:.1f} s"
             raise InvariantError("admits-no-quorum", f"{text}, but does not say so")
+
+
+def _is_current(status: StatusDocument) -> bool:
+    """Tell whether the node follows a leader; only then does it list waits."""
+    subjects = {each["what"] for each in status["problems"]}
+    return not status["last_known"] and not subjects & {"coordinator", "freshness"}
 
 
 def _require_waits(

@@ -250,7 +250,7 @@ def test_hanging_write_of_an_input_does_not_stop_planning(tmp_path: Path) -> Non
 
 
 def test_requests_fail_while_the_planner_cannot_be_started(monkeypatch) -> None:
-    monkeypatch.setattr(sys, "executable", "/nonexistent/python")
+    monkeypatch.setattr("clusterd.host.interpreter.PYTHON", ("/nonexistent/python",))
 
     with pytest.raises(PlannerError, match="cannot start the scheduler process"):
         _with_planner(lambda client: client.plan(STATE))

@@ -238,6 +238,8 @@ def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> No
             host.wait_until("systemctl is-active clusterd")
             ctl(host, "wait")
             host.wait_until("systemctl is-active worker")
+            # The last start has taken effect before its result is in the log.
+            host.wait_until("journalctl -b -u clusterd | grep -q 'wrapper started on'")
             log = host.run("cat", "/var/log/units")[1].splitlines()
             journal = host.run("journalctl", "-b", "-u", "clusterd")[1]
 

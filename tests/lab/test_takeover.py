@@ -43,9 +43,19 @@ def _inject_and_heal(
     )
     for fault in faults:
         fault.inject(observed, node)
+
+    def has_moved() -> bool:
+        if len(observed.arp.sightings.since(began)) > 1:
+            return True
+        # A frozen guard is replaced, and its node may be back in time to start the
+        # address itself. So freeze its successors too.
+        for fault in faults:
+            if fault.name == "guard-stopped":
+                fault.inject(observed, node)
+        return False
+
     if moves:
-        sightings = observed.arp.sightings
-        observed.cluster.wait("moved", lambda: len(sightings.since(began)) > 1, TIMEOUT)
+        observed.cluster.wait("moved", has_moved, TIMEOUT)
     else:
         time.sleep(FAULT_DURATION)  # The cluster may not react at all.
     for fault in faults:

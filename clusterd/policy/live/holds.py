@@ -7,13 +7,14 @@ attributes and resource meta-attributes.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.model.backoff import has_failed_stop, on_fail_values
 from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.remote_placement import describe_exclusion
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+from clusterd.model.resource import Bundle, Clone, Group, OnFail, Primitive, Resource
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.policy.live.promotions import corrections
@@ -24,8 +25,8 @@ from clusterd.policy.live.remote_members import remote_members
 class HoldLocation:
     """The location score that represents a ban, pin, shutdown lock or move.
 
-    It also keeps a resource off a remote member that no constraint selects, or
-    corrects a promotion score.
+    It also keeps a resource off a remote member that no constraint selects, keeps a
+    clone off a node where its stop has failed, or corrects a promotion score.
     """
 
     id: str
@@ -49,7 +50,7 @@ def active_holds(state: ClusterState) -> Iterator[Hold]:
 
 
 def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
-    """Yield the location scores of holds, moves, remote members and promotions."""
+    """Yield the location scores that are not configuration."""
     for number, hold in enumerate(active_holds(state)):
         for location in _of_hold(number, hold, state):
             yield replace(
@@ -58,6 +59,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     found = [_of_move(number, each) for number, each in enumerate(state.status.moves)]
     yield from (each for each in found if each is not None)
     yield from _remote_bans(state)
+    yield from _failed_stop_bans(state)
     for each in corrections(state):
         yield HoldLocation(
             id=f"promotion-{each.node}-{each.clone}",
@@ -89,6 +91,34 @@ def _remote_bans(state: ClusterState) -> Iterator[HoldLocation]:
                     score=-INFINITY,
                     is_hold=False,
                 )
+
+
+def _failed_stop_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    """Keep further anonymous instances off a node on which one could not be stopped.
+
+    The agent would take both for the same. The fail count bans the clone too, but not
+    with `migration-threshold: 0`, nor in the plan in which the count expires.
+    """
+    configuration = state.configuration
+    for count in state.status.fail_counts:
+        name = history_name(count.instance)
+        top, history = configuration.top_of(name), state.status.of(count.node, name)
+        if not isinstance(top, Clone) or top.copies:
+            continue
+        if history is None or history.failure is None or not has_failed_stop(history):
+            continue
+        if OnFail.IGNORE.value not in on_fail_values(
+            configuration, name, history.failure
+        ):
+            yield HoldLocation(
+                id=f"failed-stop-{count.node}-{name}",
+                what=f"the stop of {name} failed there",
+                author="",
+                resource=top.name,
+                node=count.node,
+                score=-INFINITY,
+                is_hold=False,
+            )
 
 
 def _is_scheduled(top: Resource) -> bool:

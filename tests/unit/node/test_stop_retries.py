@@ -238,6 +238,24 @@ def test_failed_stop_of_a_clone_instance_with_notifications_is_repeated():
     assert all(world.computers[each].active for each in (N1, N3))
 
 
+@pytest.mark.parametrize("meta", ["failure-timeout: 5s", "migration-threshold: 0"])
+def test_no_other_clone_instance_starts_on_a_node_whose_stop_has_failed(meta):
+    operations = "operations: {monitor: {interval: 1s}}"
+    route = f"{{agent: ocf:test:Echo, meta: {{{meta}}}, {operations}}}"
+    clone = "clones: {routes: {resource: route}}"
+    world = running(f"resources: {{route: {route}}}\n{clone}")
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
+    world.until(lambda: not world.computers[N1].active)
+    computer = world.computers[N2]
+    computer.executed.clear()
+
+    computer.failing |= {"stop", "monitor"}
+    world.run(20.0)
+
+    assert computer.runs_of("stop")
+    assert not computer.runs_of("start")
+
+
 def test_failed_stop_on_a_remote_member_is_repeated():
     plain = placed(compute_clone(), R1)
     properties = replace(plain.properties, failure_retry=True)

@@ -5,6 +5,8 @@ simulated operator overrides the rule.
 """
 
 from clusterd.model.names import NodeName
+from clusterd.model.result import ExitCode
+from clusterd.model.status import NodeHistory
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.promotable_clone import DB
 from clusterd.state.activity import is_active, is_promoted
@@ -28,7 +30,7 @@ class FormerPrimaries:
         self._index = state.index
         status = state.status
         histories = [e for n in status.nodes_with(DB) if (e := status.of(n, DB))]
-        promoted = {each.node for each in histories if is_promoted(each)} - self._former
+        promoted = {each.node for each in histories if _is_primary(each)} - self._former
         if promoted and self._last not in promoted:
             self._former.update(filter(None, [self._last]))
             self._last = min(promoted)
@@ -40,3 +42,10 @@ class FormerPrimaries:
             if is_promoting and each.node in self._former:
                 text = f"{each.node} is promoted, but has not followed {self._last}"
                 raise InvariantError("outdated-stays-replica", text)
+
+
+def _is_primary(history: NodeHistory) -> bool:
+    """Exclude exit code 9, by which an agent also reports a former primary."""
+    last = history.last
+    is_failed = last is not None and last.code is ExitCode.PROMOTED_FAILED
+    return is_promoted(history) and not is_failed

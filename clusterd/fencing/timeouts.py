@@ -216,7 +216,7 @@ def _tier_chain(
     required = [each for each in steps if each.is_required]
     delays = [longest_delay(each.device, each.action, target) for each in required]
     checks = [_verify_timeout(each, settings) for each in steps]
-    fixed = delay + sum(delays) + sum(each.timeout or 0.0 for each in required)
+    fixed = sum((each.timeout or 0.0 for each in required), delay + sum(delays))
     without_timeout = sum(each.timeout is None for each in required)
     share = (settings.timeout - fixed) / without_timeout if without_timeout else 0.0
     granted = max(share, settings.shortest)
@@ -236,7 +236,7 @@ def _tier_chain(
             StepTimeouts(step=step, delay=wait, timeout=limit, status=checks[position])
         )
         links += _step_items(tier, step, wait, limit, checks[position])
-    total = sum(each.seconds for each in links if each.counts)
+    total = sum((each.seconds for each in links if each.counts), 0.0)
     return TierChain(
         tier=tier,
         limits=tuple(limits),

@@ -41,8 +41,10 @@ from typing import NamedTuple
 TIERS = ("fast", "sim", "smoke", "process", "databases", "lab")
 SELECTION = "selection"
 COLLECT = "collect"
+FIRST = "first"
+"""The stage of the tests that need the initial PID namespace."""
 PARALLEL = "parallel"
-"""The stage of the tests that run on all cores, before any cluster has a lease."""
+"""The stage of the tests without a cluster of daemons. They run beside the lanes."""
 UNTIMED = "untimed"
 """The stage of the tests without a real timeout. They use the lanes' idle CPU time."""
 LANES = 2
@@ -73,14 +75,18 @@ OWN_PID_NAMESPACE = (
 )
 """Command prefix. clusterd finds a resource's processes by its name, which tests in
 different tiers share, so tiers that overlap must not see each other's processes."""
-IDLE_PRIORITY = (
+SESSION_NICENESS = (
     "sh",
     "-c",
-    '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"',
-    "idle",
+    '{ echo "$0" >/proc/self/autogroup; } 2>/dev/null; exec "$@"',
 )
 """Command prefix for a new session. With autogroups, the kernel divides CPU time
 between sessions first; see sched(7)."""
+BESIDE_LANES = {
+    PARALLEL: (*SESSION_NICENESS, "3", *OWN_PID_NAMESPACE),
+    UNTIMED: (*SESSION_NICENESS, "19", "chrt", "--idle", "0"),
+}
+"""The command prefixes of the stages that take no lane."""
 _NOT_RUN_LISTED = 10
 
 
@@ -176,10 +182,10 @@ class Scheduler:
                 self.is_stopped = True
 
     def run_in_lanes(self, stages: Sequence[Stage]) -> None:
-        """Give each free lane the next stage, and run the untimed one beside them."""
+        """Give each free lane the next stage, and run `BESIDE_LANES` at once."""
         waiting = list(stages)
         while self._background or (waiting and not self.is_stopped):
-            busy = sum(each.name != UNTIMED for each in self._background.values())
+            busy = sum(e.name not in BESIDE_LANES for e in self._background.values())
             if waiting and busy < LANES and not self.is_stopped:
                 self._start(waiting.pop(0))
                 continue
@@ -195,7 +201,7 @@ class Scheduler:
 
     def _start(self, stage: Stage) -> None:
         _print(f"== {stage.name} has started; output in {self._output(stage)}")
-        prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
+        prefix = BESIDE_LANES.get(stage.name, OWN_PID_NAMESPACE)
         stage.begin()
         with self._output(stage).open("w") as output:
             process = subprocess.Popen(  # noqa: S603
@@ -260,20 +266,21 @@ def _run(
         found = (name for name in names if name in inventory)
         return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
 
-    parallel = planned(PARALLEL)
+    first = planned(FIRST)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
         run_others = scheduler.run_in_turn  # Long tests need all cores.
-        others = [*planned(UNTIMED, "smoke", "process", "databases", "lab"), *commands]
+        others = planned(*BESIDE_LANES, "smoke", "process", "databases", "lab")
+        others += commands
     else:
         run_others = scheduler.run_in_lanes
         # The longest first, so that the short ones even out the lanes.
-        others = planned(UNTIMED, "lab", "process", "databases")
+        others = planned(*BESIDE_LANES, "lab", "process", "databases")
         others += [*commands, *planned("smoke")]
-    scheduler.run_in_turn(parallel)
+    scheduler.run_in_turn(first)
     run_others(others)
-    for stage in (*parallel, *others):
+    for stage in (*first, *others):
         stage.load_results()  # Also of those that were not started.
-    return [collect, *parallel, *others]
+    return [collect, *first, *others]
 
 
 def _has_pid_namespaces() -> bool:
@@ -349,8 +356,9 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
     if stage == COLLECT:
         return ["-q", *arguments, "-n", "0"]
     options = [f"--inventory-stage={stage}", *arguments]
-    if stage not in (PARALLEL, UNTIMED):
-        # Last, to override the caller's -n: two clusters would disturb each other.
+    has_processes = bool({"--tier=process", "--tier=lab"} & set(arguments))
+    if stage != UNTIMED and (stage != PARALLEL or has_processes):
+        # Last, to override the caller's -n: real processes would disturb each other.
         return [*options, "-n", "0"]
     options = ["-n", "logical", "--dist=loadfile", *options]
     if stage == UNTIMED:

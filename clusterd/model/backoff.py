@@ -256,6 +256,12 @@ def is_ignored(configuration: Configuration, result: OperationResult) -> bool:
     return bool(values) and values <= {OnFail.IGNORE.value, OnFail.BLOCK.value}
 
 
+def is_ignored_stop(configuration: Configuration, stop: OperationResult) -> bool:
+    """Tell whether the scheduler may take this failed stop for a success."""
+    values = on_fail_values(configuration, history_name(stop.instance), stop)
+    return OnFail.IGNORE.value in values
+
+
 def _on_fail_in(*sets: Ruled) -> Iterator[str]:
     return (each.meta["on-fail"] for each in sets if "on-fail" in each.meta)
 

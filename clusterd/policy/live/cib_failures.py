@@ -9,12 +9,13 @@ from dataclasses import replace
 from clusterd.model.backoff import (
     WIDER_RETRIES_FORMAT,
     has_failed_stop,
+    is_ignored_stop,
     is_unconfigured_probe,
     retries_enabled,
 )
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import MemberState
-from clusterd.model.names import history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import NodeHistory
 from clusterd.policy.live.cib_rollouts import with_histories, without_fatal_errors
@@ -25,12 +26,16 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
     if state.log_format < WIDER_RETRIES_FORMAT:
         return state
     changed: dict[str, NodeHistory] = {}
+    ignored: set[tuple[NodeName, ResourceName]] = set()
     for key, history in state.status.history.items():
         if (failure := history.last_failure) is None:
             continue
         if failure.operation == "stop" and _has_stopped_since(history, failure):
             # It would get the node fenced as soon as fencing becomes possible.
             changed[key] = replace(history, last_failure=None)
+            if is_ignored_stop(state.configuration, failure):
+                # Its count would ban the node where it has just started again.
+                ignored.add((history.node, history_name(history.instance)))
         elif is_probe_set_aside(state, history):
             masked = replace(failure, code=ExitCode.BAD_ARGUMENTS)  # HIS-43, HIS-53
             changed[key] = with_only_result(history, masked)
@@ -41,6 +46,13 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
         if has_failed_stop(history) and _is_counted(state, history):
             # It blocks until the log has cleared its count and asks for a probe.
             changed[key] = _never_expiring(changed.get(key, history))
+    if ignored:
+        counts = tuple(
+            each
+            for each in state.status.fail_counts
+            if (each.node, history_name(each.instance)) not in ignored
+        )
+        state = replace(state, status=replace(state.status, fail_counts=counts))
     return with_histories(state, changed)
 
 

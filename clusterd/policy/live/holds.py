@@ -7,14 +7,14 @@ attributes and resource meta-attributes.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from clusterd.model.backoff import has_failed_stop, on_fail_values
+from clusterd.model.backoff import has_failed_stop, is_ignored_stop
 from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.remote_placement import describe_exclusion
-from clusterd.model.resource import Bundle, Clone, Group, OnFail, Primitive, Resource
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.policy.live.promotions import corrections
@@ -107,9 +107,7 @@ def _failed_stop_bans(state: ClusterState) -> Iterator[HoldLocation]:
             continue
         if history is None or history.failure is None or not has_failed_stop(history):
             continue
-        if OnFail.IGNORE.value not in on_fail_values(
-            configuration, name, history.failure
-        ):
+        if not is_ignored_stop(configuration, history.failure):
             yield HoldLocation(
                 id=f"failed-stop-{count.node}-{name}",
                 what=f"the stop of {name} failed there",

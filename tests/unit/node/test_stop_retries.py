@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from clusterd.executor.inputs import AgentExited
-from clusterd.model.status import Hold, HoldKind
-from clusterd.state.command import CleanUp, Record, SetHold
+from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.state.command import CleanUp, Record, SetHold, StartMove
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.results import record
 from clusterd.views.failures import describe_failures, failures
@@ -254,6 +254,24 @@ def test_no_other_clone_instance_starts_on_a_node_whose_stop_has_failed(meta):
 
     assert computer.runs_of("stop")
     assert not computer.runs_of("start")
+
+
+@pytest.mark.parametrize("status", [1, 190])
+def test_ignored_failed_stop_causes_no_restart_loop(status):
+    operations = "operations: {stop: {on-fail: ignore}}"
+    world = running(f"resources: {{route: {{agent: ocf:test:Echo, {operations}}}}}")
+    (node,) = _nodes_of(world)
+    world.computers[node].faults["route", "stop"] = AgentExited(run="", status=status)
+
+    def no_loop():
+        assert _runs(world, node, "start") <= 2
+
+    world.watch = no_loop
+    world.request(N1, StartMove(move=Move(resource="route", source=node, node=None)))
+    world.run(30.0)
+
+    assert _runs(world, node, "stop") == 1
+    assert _nodes_of(world) == [node]
 
 
 def test_failed_stop_on_a_remote_member_is_repeated():

@@ -131,7 +131,11 @@ class _Reporter:
             role=role_name(max(leaf.next_role, Role.STARTED)) if node else "Stopped",
             because=tuple(dict.fromkeys(self._because(leaf))),
             nodes=tuple(self._node(leaf, each) for each in self._nodes(leaf)),
-            promotion=tuple(promotion_parts(leaf)),
+            promotion=tuple(
+                self.describer.part(assigned, each)
+                for each in promotion_parts(leaf)
+                if assigned is not None
+            ),
             actions=tuple(self._actions(leaf)),
             lost=tuple(e.name for e in leaf.active if e.unclean and not e.online),
             starting=tuple(

@@ -32,9 +32,9 @@ DIVERGED_CAUSE = (
     " reported the other side as off, so resources may be running on both sides"
 )
 DIVERGED_HINT = (
-    "choose the side to keep; on each node of the other: clusterctl cluster leave"
-    " --override quorum; then on the kept side, for those still listed: clusterctl node"
-    " remove NAME"
+    "choose the side to keep; the other loses its changes. On each of its nodes:"
+    " clusterctl cluster leave --override quorum; then on the kept side, for those"
+    " still listed: clusterctl node remove NAME; then reboot them and join them again"
 )
 
 

@@ -33,6 +33,12 @@ _BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
 _EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
 _SLOW_LINK = "tcp sport 5432 limit rate over 20 kbytes/second"
 _MEGABYTE_OF_WAL = "SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20))"
+_SMALL_RECORDS = (
+    "SELECT count(pg_logical_emit_message(false, '', 'x'))"
+    " FROM generate_series(1, 20000)"
+)
+"""A replica that has the first part of a large record cannot follow a new primary; see
+docs/howto/run-postgresql.md."""
 _BACKLOG_MEGABYTES = 8
 """Minutes of work for the slow link, and less than `wal_keep_size`."""
 _PAUSE, _TIMEOUT = 0.1, 1.0
@@ -219,7 +225,7 @@ class Postgres:
         def has_crashed() -> bool:
             host.run("sh", "-c", f"! cat /dev/zero >>{ballast}")
             try:
-                self._query(host.address, _MEGABYTE_OF_WAL)
+                self._query(host.address, _SMALL_RECORDS)
             except OSError as error:
                 return isinstance(error, ConnectionRefusedError)
             return False

@@ -74,6 +74,8 @@ class System:
             *(("ro", each, each) for each in read_only),
             *(("rw", source, target) for target, source in writable.items()),
         ]
+        # The host has its own /usr, which is the prefix of Debian's Python.
+        mounts = [each for each in mounts if str(each[-1]) != "/usr"]
         # `unshare` stays outside of the cgroup that the host takes for its root.
         self._unshare = subprocess.Popen(
             [

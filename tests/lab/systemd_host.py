@@ -78,8 +78,7 @@ def systemd_host(
             "n1",
             disk=disk or stack.enter_context(host_disk()),
             cgroup=cgroup2_root() / f"clusterd-host-{uuid.uuid4().hex}",
-            # The host has its own /usr, which is the prefix of Debian's Python.
-            writable={str(e): e for e in bind_mounts if e != Path("/usr")},
+            writable={str(each): each for each in bind_mounts},
         )
         stack.callback(system.kill)
         system.start()

@@ -108,7 +108,9 @@ def test_debian_package_installs_upgrades_and_is_removed(tmp_path: Path) -> None
         agent = "/usr/lib/clusterd/lib/ocf/resource.d/clusterd/VIP"
         assert "<resource-agent" in shell(host, f"{agent} meta-data")
         as_nobody = "setpriv --reuid=nobody --regid=nogroup --clear-groups"
-        trial = shell(host, f"{as_nobody} clusterd try --nodes=1 -- clusterctl status")
+        trial = f"{as_nobody} clusterd try --nodes=1 -- clusterctl status"
+        # A user may mount /proc only if it is fully visible, which the host's is not.
+        trial = shell(host, f"unshare --mount-proc {trial}")
         assert "trial  " in trial
         shell(host, FORM_CLUSTER)
         before = processes(host)

@@ -141,7 +141,7 @@ def debian_hosts(directory, packages=()):
     """Boot the hosts. They have no mirror, but `packages` are in their apt cache."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
-    visible = [e for e in (ROOT, sys.prefix, sys.base_prefix) if e != "/usr"]
+    visible = (ROOT, sys.prefix, sys.base_prefix)
     with Rack(directory, hosts=3, read_only=visible) as rack:
         _write_image(rack.shared, packages)
         for host in rack.hosts:

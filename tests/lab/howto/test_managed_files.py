@@ -27,7 +27,7 @@ def hosts(tmp_path):
         pytest.skip("needs systemd and cgroup v2")
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
-    visible = [e for e in (ROOT, sys.prefix, sys.base_prefix) if e != "/usr"]
+    visible = (ROOT, sys.prefix, sys.base_prefix)
     with Rack(tmp_path, hosts=3, read_only=visible) as rack:
         (rack.shared / "install").touch()
         for host in rack.hosts:

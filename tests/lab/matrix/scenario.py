@@ -383,9 +383,7 @@ def booted(directory, kinds, *, watchdog=False):
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = (TREE, sys.prefix, sys.base_prefix)
-    with Rack(
-        directory, hosts=3, read_only=[p for p in visible if p != "/usr"]
-    ) as rack:
+    with Rack(directory, hosts=3, read_only=visible) as rack:
         scenario = Scenario(rack, kinds, watchdog=watchdog)
         scenario.install()
         command = [sys.executable, "-I", "-S", observer.__file__, rack.shared]

@@ -8,11 +8,12 @@ from clusterd.api.errors import RequestRefusedError
 from clusterd.executor.effects import RunAgent
 from clusterd.model.membership import Proof
 from clusterd.model.status import Hold, HoldKind, Operation
+from clusterd.policy.explain.report import explain
 from clusterd.state.command import ClearHold, Release, RemoveMember, SetHold
 from clusterd.state.operations import REJECTED, rejection_reason
 from clusterd.state.reply import Accepted
 from tests.unit.node.configured import apply, calls
-from tests.unit.node.harness import N1, N2, N3, three
+from tests.unit.node.harness import N1, N2, N3, WALL, three
 from tests.unit.node.test_promotions import (
     GROUP,
     PLAIN,
@@ -26,6 +27,7 @@ from tests.unit.node.test_promotions import (
     request_move,
     status,
 )
+from tests.unit.policy.explain.scene import described
 
 LACKS = "a replica that may lack commits held by"
 
@@ -108,6 +110,17 @@ def test_status_reports_the_lost_margin_until_the_replica_returns(kind):
 
     commit(world, ClearHold(node=N2, resource=resource))
     assert problems(world) == {}
+
+
+def test_explain_names_the_missing_servers():
+    world = held_back()
+    state = world.state(N3).view(has_quorum=True, now_wall=WALL + world.now)
+    decision, describer = described(state)
+
+    found = explain(decision, "dbs", describer).instances
+
+    parts = [part.what for each in found for part in each.promotion]
+    assert parts == [f"{LACKS} n1, n2"]
 
 
 def test_promotion_waits_for_the_replica_in_standby_and_status_says_so():

@@ -41,10 +41,8 @@ from typing import NamedTuple
 TIERS = ("fast", "sim", "smoke", "process", "databases", "lab")
 SELECTION = "selection"
 COLLECT = "collect"
-FIRST = "first"
-"""The stage of the tests that need the initial PID namespace."""
 PARALLEL = "parallel"
-"""The stage of the tests without a cluster of daemons. They run beside the lanes."""
+"""The stage of the tests that run on all cores, before any cluster has a lease."""
 UNTIMED = "untimed"
 """The stage of the tests without a real timeout. They use the lanes' idle CPU time."""
 LANES = 2
@@ -75,18 +73,14 @@ OWN_PID_NAMESPACE = (
 )
 """Command prefix. clusterd finds a resource's processes by its name, which tests in
 different tiers share, so tiers that overlap must not see each other's processes."""
-SESSION_NICENESS = (
+IDLE_PRIORITY = (
     "sh",
     "-c",
-    '{ echo "$0" >/proc/self/autogroup; } 2>/dev/null; exec "$@"',
+    '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec chrt --idle 0 "$@"',
+    "idle",
 )
 """Command prefix for a new session. With autogroups, the kernel divides CPU time
 between sessions first; see sched(7)."""
-BESIDE_LANES = {
-    PARALLEL: (*SESSION_NICENESS, "3", *OWN_PID_NAMESPACE),
-    UNTIMED: (*SESSION_NICENESS, "19", "chrt", "--idle", "0"),
-}
-"""The command prefixes of the stages that take no lane."""
 _NOT_RUN_LISTED = 10
 
 
@@ -182,10 +176,10 @@ class Scheduler:
                 self.is_stopped = True
 
     def run_in_lanes(self, stages: Sequence[Stage]) -> None:
-        """Give each free lane the next stage, and run `BESIDE_LANES` at once."""
+        """Give each free lane the next stage, and run the untimed one beside them."""
         waiting = list(stages)
         while self._background or (waiting and not self.is_stopped):
-            busy = sum(e.name not in BESIDE_LANES for e in self._background.values())
+            busy = sum(each.name != UNTIMED for each in self._background.values())
             if waiting and busy < LANES and not self.is_stopped:
                 self._start(waiting.pop(0))
                 continue
@@ -201,7 +195,7 @@ class Scheduler:
 
     def _start(self, stage: Stage) -> None:
         _print(f"== {stage.name} has started; output in {self._output(stage)}")
-        prefix = BESIDE_LANES.get(stage.name, OWN_PID_NAMESPACE)
+        prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
         stage.begin()
         with self._output(stage).open("w") as output:
             process = subprocess.Popen(  # noqa: S603
@@ -266,21 +260,20 @@ def _run(
         found = (name for name in names if name in inventory)
         return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
 
-    first = planned(FIRST)
+    parallel = planned(PARALLEL)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
         run_others = scheduler.run_in_turn  # Long tests need all cores.
-        others = planned(*BESIDE_LANES, "smoke", "process", "databases", "lab")
-        others += commands
+        others = [*planned(UNTIMED, "smoke", "process", "databases", "lab"), *commands]
     else:
         run_others = scheduler.run_in_lanes
         # The longest first, so that the short ones even out the lanes.
-        others = planned(*BESIDE_LANES, "lab", "process", "databases")
+        others = planned(UNTIMED, "lab", "process", "databases")
         others += [*commands, *planned("smoke")]
-    scheduler.run_in_turn(first)
+    scheduler.run_in_turn(parallel)
     run_others(others)
-    for stage in (*first, *others):
+    for stage in (*parallel, *others):
         stage.load_results()  # Also of those that were not started.
-    return [collect, *first, *others]
+    return [collect, *parallel, *others]
 
 
 def _has_pid_namespaces() -> bool:
@@ -356,9 +349,8 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
     if stage == COLLECT:
         return ["-q", *arguments, "-n", "0"]
     options = [f"--inventory-stage={stage}", *arguments]
-    has_processes = bool({"--tier=process", "--tier=lab"} & set(arguments))
-    if stage != UNTIMED and (stage != PARALLEL or has_processes):
-        # Last, to override the caller's -n: real processes would disturb each other.
+    if stage not in (PARALLEL, UNTIMED):
+        # Last, to override the caller's -n: two clusters would disturb each other.
         return [*options, "-n", "0"]
     options = ["-n", "logical", "--dist=loadfile", *options]
     if stage == UNTIMED:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.run_tests import FIRST, PARALLEL, TIERS, UNTIMED
+from scripts.run_tests import PARALLEL, TIERS, UNTIMED
 
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
 PURE_DIRECTORIES = re.compile(
@@ -22,8 +22,6 @@ PURE_DIRECTORIES = re.compile(
     r"(config|coordinator|executor|membership|model|node|policy|raft|sim|state|views))/"
 )
 """Tests of the pure packages, which take the time as an argument."""
-WITHOUT_CLUSTER = re.compile(r"tests/agents/(?!test_container)")
-"""Tests of the agents, except those that share Podman's store with the lab tier."""
 TIMED_IMPORTS = re.compile(
     r"^\s*(from|import) (asyncio|concurrent|signal|socket|subprocess|threading|time"
     r"|scripts\.lab|tests\.fakes\.(api_server|console|lbaas|web_site)"
@@ -66,11 +64,7 @@ def stage_of(item: pytest.Item) -> str:
     tier = tier_of(item)
     if tier == "sim" or (tier == "fast" and _is_untimed(item.path, item.config)):
         return UNTIMED
-    if item.get_closest_marker("initial_pids"):
-        return FIRST
-    is_marked = item.get_closest_marker("parallel") is not None
-    is_agent_test = tier != "smoke" and WITHOUT_CLUSTER.match(item.nodeid)
-    return PARALLEL if tier == "fast" or is_marked or is_agent_test else tier
+    return PARALLEL if tier == "fast" or item.get_closest_marker("parallel") else tier
 
 
 @functools.cache

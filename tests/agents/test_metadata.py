@@ -9,7 +9,7 @@ from lxml import etree
 
 from tests.agents.runner import AGENTS, PATH, Resource, execute
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.parallel]
 
 NAMES = sorted(
     path.name

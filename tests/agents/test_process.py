@@ -329,7 +329,7 @@ MEMORY = Path("/sys/fs/cgroup/memory")
     reason="needs a cgroup that limits memory",
 )
 @pytest.mark.smoke
-@pytest.mark.initial_pids  # The kernel log has the PIDs of that namespace.
+@pytest.mark.parallel  # The kernel log has the PIDs of the initial PID namespace.
 def test_monitor_reports_an_oom_kill(daemon: Resource, tmp_path: Path) -> None:
     group = MEMORY / f"clusterd-{os.getpid()}"
     group.mkdir()

@@ -7,8 +7,8 @@ import pytest
 
 from tests.compat.release import ROOT, each_release, require_history
 
-# Both checks boot a single daemon in its own namespaces.
-pytestmark = [pytest.mark.lab, pytest.mark.parallel, each_release]
+# Both checks boot a daemon in its own namespaces.
+pytestmark = [pytest.mark.lab, each_release]
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 
 @contextmanager

@@ -17,7 +17,7 @@ from clusterd.host.log_store import LogStore, Record, Save, StoredLog
 from clusterd.host.log_writer import LogWriter
 from clusterd.host.storage_errors import StorageError
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 _WRITER = """
 import sys

@@ -9,7 +9,7 @@ from clusterd.ocf.attempt import answer, attempt
 from clusterd.ocf.process import identify
 from clusterd.ocf.termination import wait_for_exit
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 
 def become(*words: str) -> None:

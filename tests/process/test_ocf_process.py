@@ -21,7 +21,7 @@ from clusterd.ocf.process import (
     started_at,
 )
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 
 @pytest.fixture

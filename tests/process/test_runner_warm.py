@@ -13,7 +13,7 @@ from clusterd.host.runner_protocol import Exited
 from clusterd.runner.orphans import MARK
 from tests.process.runner_harness import RunnerProcess, run_request, running_runner
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 SDK = "#!/usr/bin/env python3\n# clusterd.ocf\n"
 EXEC = f"#!{sys.executable} -E\n"  # An option in the first line: never warm.

@@ -15,7 +15,7 @@ from tests.process.runner_harness import (
     running_runner,
 )
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = pytest.mark.process
 
 AGENT = """#!/usr/bin/env python3
 import os, subprocess, time

@@ -15,8 +15,7 @@ from scripts.run_tests import DURATIONS, JournalEntry, read_journal
 ROOT = Path(__file__).resolve().parents[2]
 OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
-MARKERS = ("databases", "initial_pids", "lab", "long", "parallel", "process", "sim")
-SETTINGS = "\n ".join(("[pytest]\nmarkers =", *MARKERS))
+SETTINGS = "[pytest]\nmarkers =\n databases\n lab\n long\n parallel\n process\n sim\n"
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -70,10 +69,6 @@ def test_simulation():
 @pytest.mark.parallel
 def test_parallel():
     pathlib.Path("parallel").write_text(os.readlink("/proc/self/ns/pid"))
-@pytest.mark.process
-@pytest.mark.initial_pids
-def test_first():
-    pathlib.Path("first").write_text(os.readlink("/proc/self/ns/pid"))
 """
 EXITING = """\
 import os, pytest
@@ -188,8 +183,7 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     assert "lab: 1 passed, 0 failed" in summary
     assert (project / "r").read_text() != (project / "w").read_text()
     assert "untimed: 1 passed, 0 failed" in summary
-    assert (project / "parallel").read_text() != str(OWN_PIDS.readlink())
-    assert (project / "first").read_text() == str(OWN_PIDS.readlink())
+    assert (project / "parallel").read_text() == str(OWN_PIDS.readlink())
     assert (project / "good").exists()
     outcomes = {e["stage"]: e["outcome"] for e in durations(project) if not e["test"]}
     assert (outcomes["good"], outcomes["bad"]) == ("passed", "failed")

@@ -295,6 +295,8 @@ def test_exit_of_an_unreported_process_is_noticed(
     text = "env -i setsid sleep 300 </dev/null >/dev/null 2>&1 & echo $!"
     agent = runner.agent("A", text)
     pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
+    # The runner sends the result first and looks for the process afterwards.
+    assert daemon.notices() == []
 
     os.kill(pid, signal.SIGKILL)
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from clusterd.model.backoff import (
     is_ignored,
+    is_ignored_stop,
     is_missing_software,
     is_ready_for_retry,
     is_refused_probe,
@@ -20,7 +21,7 @@ from clusterd.model.result import FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.state.command import Backoff
-from clusterd.state.formats import FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -42,10 +43,7 @@ def count_failure(
         count=INFINITY if is_fatal else min(INFINITY, count),
         last_wall=result.finished_wall,
     )
-    has_backoff = (result.operation != "stop" or state.format >= FORMAT_3) and (
-        is_missing_software(result) or not is_ignored(state.configuration, result)
-    )
-    if state.format >= FORMAT_2 and has_backoff:
+    if _has_backoff(state, result, old):
         streak = (old.streak if old else 0) + 1
         was_running = result.operation not in ("start", "stop") and not result.is_probe
         new = replace(
@@ -56,6 +54,19 @@ def count_failure(
         )
     others = (each for each in state.status.fail_counts if each is not old)
     return replace(state, status=replace(state.status, fail_counts=(*others, new)))
+
+
+def _has_backoff(
+    state: Replicated, result: OperationResult, old: FailCount | None
+) -> bool:
+    """Tell whether a failure extends the streak; any other failure ends it."""
+    is_stop = result.operation == "stop"
+    if state.format < (FORMAT_3 if is_stop else FORMAT_2):
+        return False
+    is_in_streak = state.format >= FORMAT_4 and old is not None and old.streak > 0
+    if is_stop and is_in_streak and is_ignored_stop(state.configuration, result):
+        return True  # It must not cancel the pause of a restart loop.
+    return is_missing_software(result) or not is_ignored(state.configuration, result)
 
 
 def _is_fatal(

@@ -6,7 +6,12 @@ docs/explanation/failure-recovery.md.
 
 from dataclasses import replace
 
-from clusterd.model.backoff import has_failed_stop, is_due, is_retryable
+from clusterd.model.backoff import (
+    has_failed_stop,
+    is_due,
+    is_ignored_stop,
+    is_retryable,
+)
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import ExitCode, Outcome
@@ -16,9 +21,10 @@ from clusterd.policy.live.action_order import ActionOrder, order_actions
 from clusterd.policy.live.cib import to_cib
 from clusterd.policy.live.cib_failures import with_only_result
 from clusterd.policy.live.cib_rollouts import with_histories
-from clusterd.policy.live.context import DecisionContext, base_name
+from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 
 
 def due_stops(context: DecisionContext) -> tuple[Operation, ...]:
@@ -60,7 +66,18 @@ def _retryable_stops(
         is_up = node.online and not context.needs_fencing(node)
         if is_up and is_retryable(state, history, count):
             found[place] = history
-    return found
+    return {k: v for k, v in found.items() if not _is_restarting(context, v)}
+
+
+def _is_restarting(context: DecisionContext, history: NodeHistory) -> bool:
+    """Tell whether the plan ignores the failed stop, and starts on the same node."""
+    assert history.failure is not None, "its stop has failed"
+    return is_ignored_stop(context.state.configuration, history.failure) and any(
+        leaf.assigned_node is context.world.node(history.node)
+        and leaf.next_role is not Role.STOPPED
+        for leaf in leaves(context.world)
+        if base_name(leaf) == history_name(history.instance)
+    )
 
 
 def _unblocked(

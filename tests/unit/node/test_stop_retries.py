@@ -274,6 +274,44 @@ def test_ignored_failed_stop_causes_no_restart_loop(status):
     assert _nodes_of(world) == [node]
 
 
+@pytest.mark.parametrize(
+    "parent",
+    ["", "groups: {g: {members: [route]}}", "clones: {c: {resource: route, max: 1}}"],
+)
+def test_ignored_failed_stop_keeps_the_pauses_of_a_failing_monitor(parent):
+    operations = "operations: {monitor: {interval: 1s}, stop: {on-fail: ignore}}"
+    resource = f"resources: {{route: {{agent: ocf:test:Echo, {operations}}}}}"
+    world = running(f"{resource}\n{parent}")
+    (computer,) = (each for each in world.computers.values() if each.active)
+    computer.failing |= {"stop", "monitor"}
+
+    def is_slowed_down():
+        assert len(computer.runs_of("stop")) <= 7
+        assert sum(bool(each.active) for each in world.computers.values()) <= 1
+
+    world.watch = is_slowed_down
+    world.run(20.0)
+    assert len(computer.runs_of("start")) >= 3
+
+    starts = len(computer.runs_of("start"))
+    computer.failing.clear()
+    world.until(lambda: len(computer.runs_of("start")) > starts, within=70.0)
+    world.run(10.0)
+    assert len(computer.runs_of("start")) == starts + 1
+
+
+def test_ignored_stop_is_repeated_while_the_resource_cannot_restart_in_place():
+    world = _blocked(_route())
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
+    apply(world, _route(stop="on-fail: ignore"))
+    world.run(20.0)
+    assert 2 <= _runs(world, N1, "stop") <= 7
+
+    _repair(world)
+
+    world.until(lambda: _nodes_of(world) not in ([], [N1]), within=70.0)
+
+
 def test_failed_stop_on_a_remote_member_is_repeated():
     plain = placed(compute_clone(), R1)
     properties = replace(plain.properties, failure_retry=True)

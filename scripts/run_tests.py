@@ -44,7 +44,7 @@ COLLECT = "collect"
 PARALLEL = "parallel"
 """The stage of the tests that run on all cores, before any cluster has a lease."""
 UNTIMED = "untimed"
-"""The stage of the tests without a real timeout. They use the lanes' idle CPU time."""
+"""The stage of the tests without a real timeout. They use the others' idle CPU time."""
 LANES = 2
 """Tests with real processes mostly wait, so one cluster per core fits."""
 SELECTING_OPTIONS = (
@@ -176,12 +176,12 @@ class Scheduler:
                 self.is_stopped = True
 
     def run_in_lanes(self, stages: Sequence[Stage]) -> None:
-        """Give each free lane the next stage, and run the untimed one beside them."""
+        """Give each free lane the next stage, and wait for all background stages."""
         waiting = list(stages)
         while self._background or (waiting and not self.is_stopped):
             busy = sum(each.name != UNTIMED for each in self._background.values())
             if waiting and busy < LANES and not self.is_stopped:
-                self._start(waiting.pop(0))
+                self.start(waiting.pop(0))
                 continue
             time.sleep(0.1)
             for process in [e for e in self._background if e.poll() is not None]:
@@ -193,7 +193,8 @@ class Scheduler:
     def _output(self, stage: Stage) -> Path:
         return self._scratch / f"{stage.name}.log"
 
-    def _start(self, stage: Stage) -> None:
+    def start(self, stage: Stage) -> None:
+        """Start a stage in the background; `run_in_lanes` collects its result."""
         _print(f"== {stage.name} has started; output in {self._output(stage)}")
         prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
         stage.begin()
@@ -260,20 +261,21 @@ def _run(
         found = (name for name in names if name in inventory)
         return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
 
-    parallel = planned(PARALLEL)
+    parallel, untimed = planned(PARALLEL), planned(UNTIMED)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
-        run_others = scheduler.run_in_turn  # Long tests need all cores.
-        others = [*planned(UNTIMED, "smoke", "process", "databases", "lab"), *commands]
+        others = [*planned("smoke", "process", "databases", "lab"), *commands]
+        scheduler.run_in_turn([*parallel, *untimed, *others])  # Each on all cores.
     else:
-        run_others = scheduler.run_in_lanes
         # The longest first, so that the short ones even out the lanes.
-        others = planned(UNTIMED, "lab", "process", "databases")
-        others += [*commands, *planned("smoke")]
-    scheduler.run_in_turn(parallel)
-    run_others(others)
-    for stage in (*parallel, *others):
+        others = [*planned("lab", "process", "databases"), *commands, *planned("smoke")]
+        if untimed and not scheduler.is_stopped:
+            scheduler.start(*untimed)
+        scheduler.run_in_turn(parallel)
+        scheduler.run_in_lanes(others)
+    stages = [*parallel, *untimed, *others]
+    for stage in stages:
         stage.load_results()  # Also of those that were not started.
-    return [collect, *parallel, *others]
+    return [collect, *stages]
 
 
 def _has_pid_namespaces() -> bool:

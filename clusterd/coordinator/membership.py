@@ -25,7 +25,7 @@ from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
 from clusterd.safety.timing import Timing, remote_timing
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
-from clusterd.state.formats import FORMAT_3
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.held_resources import (
     effective_watchdog,
     held_resources,
@@ -33,6 +33,9 @@ from clusterd.state.held_resources import (
 )
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import takeover_timing
+
+_SKIPPED_SESSIONS_MAX = 2**32
+"""Keeps a member's false report from overflowing the session number on the wire."""
 
 _remote_timing = cache(remote_timing)
 
@@ -400,6 +403,9 @@ def fence_online_node(context: Context, action: Action) -> StartFencing | None:
 def _admit(context: Context, member: Member, boot: str) -> Admit:
     report = _report_of(context, member)
     has_caveats = context.state.format >= FORMAT_3
+    skips = (
+        context.state.format >= FORMAT_4 and report.forfeited < _SKIPPED_SESSIONS_MAX
+    )
     return Admit(
         node=member.name,
         boot=boot,
@@ -408,6 +414,7 @@ def _admit(context: Context, member: Member, boot: str) -> Admit:
         has_filter=report.has_filter,
         watchdog=report.watchdog,
         watchdog_caveat=report.watchdog_caveat if has_caveats else None,
+        forfeited=report.forfeited if skips else 0,
     )
 
 

@@ -362,6 +362,9 @@ class Admit:
     watchdog: float = 0.0
     watchdog_caveat: WatchdogCaveat | None = None
     """Log format 3."""
+    forfeited: int = 0
+    """The newest session that the node's guard refuses (log format 4). Without a
+    reboot, it may be one of an earlier membership."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -156,7 +156,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
     admitted = replace(
         member,
         state=MemberState.ONLINE,
-        session=member.session + 1,
+        session=max(member.session, command.forfeited) + 1,
         boot=command.boot,
         since_wall=command.wall,
         reason="",

@@ -289,6 +289,7 @@ class World:
         has_filter: bool = False,
         is_witness: bool = False,
         is_remote: bool = False,
+        forfeited: int = 0,
     ) -> None:
         """Join this machine through an existing member."""
         issue = IssueToken(
@@ -315,6 +316,7 @@ class World:
         computer = self._computer(name, reply.detail, seeds)
         computer.has_filter = has_filter
         computer.is_remote = is_remote
+        computer.forfeited = forfeited
         computer.settings = replace(computer.settings, is_witness=is_witness)
         self.start(name)
 

@@ -10,6 +10,8 @@ from dataclasses import dataclass, field, replace
 
 from clusterd.api.config_checks import check_fencing
 from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.convert_report import Disposition
+from clusterd.config.diagnostic import Severity
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load
@@ -52,6 +54,8 @@ class Verdict:
 
     unreported: tuple[str, ...]
     """The faults that the import report does not announce."""
+    refusals: tuple[str, ...]
+    """The fence devices that the import refuses. The CIB is run with them anyway."""
 
 
 @dataclass
@@ -115,10 +119,20 @@ def check(text: bytes) -> Verdict:
     imported = import_cib(text)
     losses = tuple(each.text for each in imported.report if each.is_loss)
     cib = _fresh(read_cib(text))
-    faults = tuple(dict.fromkeys(_faults(cib, write(imported.configuration))))
+    refusals = tuple(
+        each.text for each in imported.report if each.disposition is Disposition.REFUSED
+    )
+    yaml = write(imported.configuration)
+    faults = tuple(dict.fromkeys(_faults(cib, yaml, refusals)))
     announced = tuple(_announced(cib, [each.text for each in imported.report]))
-    unreported = tuple(each for each in faults if not each.startswith(announced))
-    return Verdict(losses, faults, unreported)
+    unreported = tuple(
+        each
+        for each in faults
+        if not each.startswith(announced)
+        # The cluster does not count on a refused device.
+        if not (refusals and each.endswith("on-fail: stop, not fence"))
+    )
+    return Verdict(losses, faults, unreported, refusals)
 
 
 def _announced(cib: Cib, notes: list[str]) -> Iterator[str]:
@@ -131,13 +145,17 @@ def _announced(cib: Cib, notes: list[str]) -> Iterator[str]:
                 yield from (f"{k}: {each.id}" for k in ("outcome", "meta", "instance"))
 
 
-def _faults(cib: Cib, yaml: str) -> Iterator[str]:
+def _faults(cib: Cib, yaml: str, refusals: tuple[str, ...]) -> Iterator[str]:
     nodes = [NodeName(each.name) for each in cib.nodes]
     loaded = load(yaml, file="imported", metadata=None)
-    loaded = check_fencing(loaded, yaml, "imported", {}, frozenset(nodes))
-    if loaded.configuration is None:
-        yield f"refused: {loaded.diagnostics[-1].message}"
+    checked = check_fencing(loaded, yaml, "imported", {}, frozenset(nodes))
+    errors = [e.message for e in checked.diagnostics if e.severity is Severity.ERROR]
+    unreported = [e for e in errors if not any(r.startswith(e) for r in refusals)]
+    if unreported:
+        yield f"refused: {unreported[-1]}"
         return
+    if refusals and not errors:
+        yield "apply accepts a device that the import refuses"
     configuration = expand_clones(expand_bundles(loaded.configuration), len(nodes))
     try:
         cluster = _run(cib, nodes, configuration)

@@ -72,6 +72,8 @@ def test_every_cib_converges_and_differs_only_as_reported(
         for name, each in verdicts.items()
     )
     sys.stdout.write(f"{whole} of {len(verdicts)} CIBs come through whole\n")
+    refused = sum(bool(each.refusals) for each in verdicts.values())
+    sys.stdout.write(f"{refused} have a fence device that must be replaced\n")
 
     unreported = {n: e.unreported for n, e in verdicts.items() if e.unreported}
     assert unreported == INTENDED

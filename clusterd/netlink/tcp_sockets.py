@@ -27,9 +27,10 @@ _SENDING = (
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 20, 21
 _INET_DIAG_INFO = 2
+_RETRANSMIT_TIMER = 1
 _REQUEST = struct.Struct("=BBBxI")
 _ID_BYTES = 48
-_MESSAGE = struct.Struct(f"=BBxx{_ID_BYTES}s4xII8x")
+_MESSAGE = struct.Struct(f"=BBBB{_ID_BYTES}s4xII8x")
 _LAST_DATA = struct.Struct("=44xI4xI")
 _IPV4_MAPPED = bytes(10) + b"\xff\xff"
 
@@ -38,13 +39,14 @@ class TcpSocket:
     """One TCP socket; addresses are packed, and IPv4-mapped ones have four bytes.
 
     `queued` counts the bytes that are unread or unacknowledged. `silent_for` is the
-    number of seconds since data was last sent or received.
+    number of seconds since data was last sent or received. `retransmits` counts the
+    retransmission timeouts since the peer last acknowledged anything.
     """
 
     def __init__(self, body: bytes) -> None:
-        self.family, self.state, self.id, unread, unacknowledged = _MESSAGE.unpack_from(
-            body
-        )
+        fields = _MESSAGE.unpack_from(body)
+        self.family, self.state, timer, count, self.id, unread, unacknowledged = fields
+        self.retransmits: int = count if timer == _RETRANSMIT_TIMER else 0
         self.port, self.peer_port = struct.unpack_from(">HH", self.id)
         size = 4 if self.family == _socket.AF_INET else 16
         self.ip: bytes = self.id[4 : 4 + size].removeprefix(_IPV4_MAPPED)

@@ -252,6 +252,19 @@ def test_gate_waits_for_old_workers_and_for_unacknowledged_responses() -> None:
         assert result_of(gate.result())["cut"] == 0
 
 
+def test_client_that_has_stopped_acknowledging_is_not_awaited() -> None:
+    with running_proxy() as proxy:
+        client, member = proxy.request(IPV4)
+        proxy.change_address(proxy.hosts.client, "del", client.getsockname()[0])
+        respond(member)
+
+        result = result_of(proxy.resource.run("gate"))
+
+        assert result["cut"] == 1
+        assert 1 < result["waited"] < 15
+        assert f"{IPV4}:{HTTP}" not in proxy.on_server("ss", "-tn")
+
+
 @pytest.mark.parametrize("prefix", [(), WITHOUT_NET_ADMIN])
 def test_connections_that_outlast_the_pause_are_cut(prefix: tuple[str, ...]) -> None:
     with running_proxy(move_pause=0.1) as proxy:

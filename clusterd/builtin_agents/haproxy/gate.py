@@ -33,6 +33,9 @@ IDLE_AFTER = 0.5
 likely to send again, and its request could cross the reset; a response closes it."""
 LINGER = 5.0
 """Seconds for which SYNs are still dropped after the wait, while the address stops."""
+_UNREACHABLE_AFTER = 4
+"""Retransmission timeouts in a row, 3 s or more, after which a client is not awaited.
+Such connections can remain from the last time that this node lost the address."""
 
 _POLL_INTERVAL = 0.01
 _COMMAND_TIMEOUT = 0.5
@@ -96,7 +99,8 @@ class Gate:
                 if balancer.has_http2 and self._connections(sockets, ports):
                     _send_goaway(reload, result)
                 self._edit_acl("add", result)
-                if not self._drain(sockets, ports, began + pause, result):
+                self._drain(sockets, ports, began + pause, result)
+                if self._connections(sockets, ports):
                     self._cut(sockets, ports, result)
             finally:
                 self._edit_acl("del", GateResult())
@@ -152,14 +156,13 @@ class Gate:
         ports: Collection[int],
         until: float,
         result: GateResult,
-    ) -> bool:
-        """Wait until all connections have ended or are idle, and reset the idle ones.
-
-        Returns False if time ran out.
-        """
-        while remaining := self._connections(sockets, ports):
-            if time.monotonic() >= until:
-                return False
+    ) -> None:
+        """Wait until no reachable client is busy, and reset the idle connections."""
+        while time.monotonic() < until:
+            found = self._connections(sockets, ports)
+            remaining = [e for e in found if e.retransmits < _UNREACHABLE_AFTER]
+            if not remaining:
+                return
             # Without the streams, or without resets, all that helps is to wait.
             with suppress(OSError):
                 if all(map(_is_silent, remaining)):
@@ -168,7 +171,6 @@ class Gate:
                         _reset_silent(sockets, remaining, result)
                         continue
             time.sleep(_POLL_INTERVAL)  # No event reports an acknowledgement.
-        return True
 
     def _cut(
         self, sockets: TcpSockets, ports: Collection[int], result: GateResult

@@ -21,3 +21,12 @@ def test_joining_node_skips_the_sessions_that_its_guard_refuses(is_remote):
     member = world.state(N1).member("n4")
     assert (member.state, member.session) == (MemberState.ONLINE, 6)
     assert not _evictions(world, "n4")
+
+
+def test_implausible_session_report_is_not_copied_into_the_log():
+    world = three()
+
+    world.join("n4", through=N1, forfeited=2**63)
+    world.run(5.0)
+
+    assert 0 < world.state(N1).member("n4").session < 100

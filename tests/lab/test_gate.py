@@ -4,6 +4,7 @@ import json
 import select
 import socket
 import subprocess
+import time
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -252,17 +253,26 @@ def test_gate_waits_for_old_workers_and_for_unacknowledged_responses() -> None:
         assert result_of(gate.result())["cut"] == 0
 
 
-def test_client_that_has_stopped_acknowledging_is_not_awaited() -> None:
+def test_only_a_client_that_was_unreachable_before_the_gate_is_not_awaited() -> None:
+    def await_retransmissions() -> None:
+        wait_until("four timeouts", lambda: "backoff:4" in proxy.on_server("ss", "-ti"))
+
     with running_proxy() as proxy:
         client, member = proxy.request(IPV4)
-        proxy.change_address(proxy.hosts.client, "del", client.getsockname()[0])
+        address = client.getsockname()[0]
+        gate = proxy.begin_gate()
+        proxy.change_address(proxy.hosts.client, "del", address)
         respond(member)
+        await_retransmissions()
+        time.sleep(IDLE_AFTER)
+        assert not gate.done()
 
         result = result_of(proxy.resource.run("gate"))
 
         assert result["cut"] == 1
-        assert 1 < result["waited"] < 15
+        assert result["waited"] < 10
         assert f"{IPV4}:{HTTP}" not in proxy.on_server("ss", "-tn")
+        gate.result()
 
 
 @pytest.mark.parametrize("prefix", [(), WITHOUT_NET_ADMIN])

@@ -34,8 +34,8 @@ likely to send again, and its request could cross the reset; a response closes i
 LINGER = 5.0
 """Seconds for which SYNs are still dropped after the wait, while the address stops."""
 _UNREACHABLE_AFTER = 4
-"""Retransmission timeouts in a row, 3 s or more, after which a client is not awaited.
-Such connections can remain from the last time that this node lost the address."""
+"""A client is not awaited if it had this many retransmission timeouts in a row, 3 s or
+more, before the wait. Such connections remain after this node has lost the address."""
 
 _POLL_INTERVAL = 0.01
 _COMMAND_TIMEOUT = 0.5
@@ -158,9 +158,10 @@ class Gate:
         result: GateResult,
     ) -> None:
         """Wait until no reachable client is busy, and reset the idle connections."""
+        lost = {e.id for e in self._connections(sockets, ports) if _is_unreachable(e)}
         while time.monotonic() < until:
             found = self._connections(sockets, ports)
-            remaining = [e for e in found if e.retransmits < _UNREACHABLE_AFTER]
+            remaining = [e for e in found if not (e.id in lost and _is_unreachable(e))]
             if not remaining:
                 return
             # Without the streams, or without resets, all that helps is to wait.
@@ -250,6 +251,10 @@ def _parse_addresses(text: str) -> list[bytes]:
 
 def _client_of(connection: TcpSocket) -> _Client:
     return connection.peer_ip, connection.peer_port
+
+
+def _is_unreachable(connection: TcpSocket) -> bool:
+    return connection.retransmits >= _UNREACHABLE_AFTER
 
 
 def _is_silent(connection: TcpSocket) -> bool:

@@ -113,11 +113,12 @@ class Machine:
             f"the boot of {self.name}", has_booted, timeout=BOOT_SECONDS, interval=10.0
         )
 
-    def cut_off(self):
-        """Drop all frames between this machine and the others."""
+    def cut_off(self, match=""):
+        """Drop the frames between this machine and the others that `match` selects."""
         rules = (
             "table bridge cut { chain c { type filter hook forward priority 0;"
-            f" iifname {self.name} drop; oifname {self.name} drop; }}; }}"
+            f" iifname {self.name} {match} drop; oifname {self.name} {match} drop;"
+            " }; }"
         )
         call(*self._rack.on_switch, "nft", rules)
 

@@ -155,10 +155,29 @@ def _pause(site):
     site.server().pause()
 
 
+def _check_interrupted_replication(site):
+    server = site.server()
+    site.hypervisor.fenced.clear()
+    server.cut_off("tcp dport 7789")
+    wait_until(
+        "an outdated peer",
+        lambda: "ds:UpToDate/Outdated" in server.run("cat /proc/drbd"),
+        timeout=TIMEOUT,
+        interval=3.0,
+    )
+    site.await_service()
+    assert "disk cannot fail over" in json.dumps(site.status()["problems"])
+
+    server.reconnect()
+    site.check("interrupted replication")
+    assert site.server() is server
+    assert site.hypervisor.fenced == []
+
+
 def _check_pause_without_fence_device(site):
     server = site.server()
     (other,) = (each for each in site.servers if each is not server)
-    other.run("clusterctl resource delete power --yes --wait")
+    other.run("clusterctl resource delete power --yes --wait --timeout=15m")
     assert "no-failover" in {each["kind"] for each in site.status()["problems"]}
 
     server.pause()
@@ -191,4 +210,5 @@ def test_nfs_survives_a_move_a_power_cut_a_partition_and_a_pause(tmp_path):
             assert site.server() is not former
             assert hypervisor.fenced == [former.name] * (fault is not _move)
 
+        _check_interrupted_replication(site)
         _check_pause_without_fence_device(site)

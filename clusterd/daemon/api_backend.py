@@ -93,11 +93,11 @@ def _enforcement(facts: Facts, own: Member | None) -> str:
 
 
 def _link(found: LinkStatistics) -> Link:
-    state = "up" if found.is_connected else "down"
+    state = "flapping" if found.is_flapping else "up"
     return Link(
         peer=found.peer,
         address=found.address,
-        state="flapping" if found.is_flapping else state,
+        state=state if found.is_connected else "down",
         rtt=found.rtt,
         loss=found.loss,
         trouble=found.last_error,

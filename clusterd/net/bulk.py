@@ -23,6 +23,8 @@ async def receive_bulk_message(stream: Stream) -> tuple[Message, int]:
     while isinstance(data := await stream.read(), bytes):
         assembly.add(data)
     return assembly.message(), assembly.size
+_CHANNEL_OPTIONS = {"grpc.dscp": 0}
+"""A snapshot must not fill the switch queue of the heartbeats."""
 
 
 class BulkSender:
@@ -63,7 +65,9 @@ class BulkSender:
 
     async def _transfer(self, message: Message) -> None:
         address, peer = self._target.address, self._target.peer
-        async with open_channel(address, peer, self._local.credentials) as channel:
+        async with open_channel(
+            address, peer, self._local.credentials, _CHANNEL_OPTIONS
+        ) as channel:
             start = channel.stream_unary(f"/{SERVICE}/Bulk", None, None)
             call = start(None, metadata=self._local.metadata)
             size = 0

@@ -7,6 +7,7 @@ import grpc
 
 from clusterd.model.names import NodeName
 from clusterd.net.errors import NetworkError
+from clusterd.net.server_sockets import DSCP, limit_segments
 from clusterd.net.tls import Credentials
 
 CONNECT_DEADLINE = 2.0
@@ -60,6 +61,7 @@ def open_channel(
         ("grpc.initial_reconnect_backoff_ms", 200),
         ("grpc.max_reconnect_backoff_ms", 1000),
         ("grpc.max_send_message_length", MESSAGE_MAX),
+        ("grpc.dscp", DSCP),
     ]
     merged = {**dict(options), **(overrides or {})}
     return grpc.aio.secure_channel(address, current, options=[*merged.items()])
@@ -102,10 +104,12 @@ def server_credentials(
 def bind_port(server: grpc.aio.Server, bind: str, tls: grpc.ServerCredentials) -> int:
     """Bind the address and return the port. Raises NetworkError."""
     try:
-        return server.add_secure_port(bind, tls)
+        port = server.add_secure_port(bind, tls)
     except RuntimeError as error:
         hint = "check that the port is free and the address belongs to this node"
         raise NetworkError(f"cannot listen on {bind}: {error}", hint) from None
+    limit_segments(port)
+    return port
 
 
 def _server_side(current: Credentials) -> grpc.ServerCertificateConfiguration:
@@ -136,4 +140,5 @@ def server_options(
         ("grpc.keepalive_time_ms", 10_000),
         ("grpc.keepalive_timeout_ms", 5_000),
         ("grpc.keepalive_permit_without_calls", 1),
+        ("grpc.dscp", DSCP),
     ]

@@ -2,13 +2,13 @@
 
 import asyncio
 import contextlib
+import random
 from collections.abc import Callable
 from functools import partial
 from typing import TypeAlias
 
 import grpc
-from tenacity import AsyncRetrying, retry_always
-from tenacity.wait import wait_random
+from tenacity import AsyncRetrying, RetryCallState
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
@@ -44,15 +44,15 @@ from clusterd.wire.frame import (
     frames_from_bytes,
 )
 
-BACK_OFF = (0.2, 1.0)
-"""Range of seconds between attempts; random, so that nodes do not synchronise."""
-
-_HANDSHAKE_GRACE = 0.3
-"""Seconds within which a healthy peer answers Hello."""
+PAUSE_MIN, PAUSE_MAX = 0.2, 1.0
+"""Seconds from the start of one connection attempt to the start of the next."""
+_PAUSE_GROWTH = 0.05
+"""The pause as a share of the time since a heartbeat stream was lost."""
 
 _CHANNEL_OPTIONS = {"grpc.http2.bdp_probe": 0}
 """The dialing end receives only small frames, and needs no pings to size its window."""
 
+_CAUSES_MAX = 32
 _CALL_ENDED = (grpc.aio.UsageError, asyncio.InvalidStateError)
 
 Call: TypeAlias = "grpc.aio.StreamStreamCall[bytes, bytes]"
@@ -62,12 +62,12 @@ class StreamLostError(Exception):
     """The stream could not be established or has ended."""
 
 
-class _RedialNowError(StreamLostError):
-    """The peer connected to us, so a new attempt will beat the pending one."""
-
-
 class Dialer:
-    """Keeps one stream to one peer address connected until it is cancelled."""
+    """Keeps one stream to one peer address connected until it is cancelled.
+
+    Attempts overlap, and the first that succeeds is kept: an earlier one may be waiting
+    for a lost packet, or may be about to succeed on a slow path.
+    """
 
     def __init__(
         self,
@@ -88,10 +88,13 @@ class Dialer:
         self._queue = create_queue(kind)
         self._redial_now = asyncio.Event()
         self._reset = asyncio.Event()
+        self._attempts: set[asyncio.Task[None]] = set()
+        self._down = asyncio.Event()
+        self.on_connected: Callable[[Welcome], None] = lambda _: None
         self.on_lost: Callable[[], None] = lambda: None
         """Called when an established stream is lost."""
         self.received_at = self._sent_at = 0.0
-        self._logged_cause = ""
+        self._logged_causes: set[str] = set()
         self._protocol = 0
         self._unacknowledged = 0
         """Renewals sent since the last acknowledgement."""
@@ -145,41 +148,59 @@ class Dialer:
     async def run(self) -> None:
         """Connect and reconnect until cancelled."""
         retrying = AsyncRetrying(
-            retry=retry_always, wait=wait_random(*BACK_OFF), sleep=self._pause
+            retry=lambda _: not self.connected, wait=self._pause, sleep=self._sleep
         )
-        async for attempt in retrying:
-            # No error goes into `attempt`: its traceback would keep the socket open.
-            with contextlib.suppress(StreamLostError):
-                await self._attempt()
-            attempt.retry_state.set_result(None)
+        async with asyncio.TaskGroup() as group:
+            while True:
+                await retrying(self._begin_attempt, group)
+                await self._down.wait()
 
-    async def _pause(self, seconds: float) -> None:
-        try:
+    async def _begin_attempt(self, group: asyncio.TaskGroup) -> None:
+        if not self.connected:
+            self._redial_now.clear()
+            attempt = group.create_task(self._attempt())
+            self._attempts.add(attempt)
+            attempt.add_done_callback(self._attempts.discard)
+
+    def _pause(self, retries: RetryCallState) -> float:
+        """Return a random pause, so that nodes do not synchronize.
+
+        It is short while a lease may depend on it. A Raft stream follows its heartbeat
+        stream instead.
+        """
+        longest = PAUSE_MAX
+        if self._kind is StreamKind.LINK and self.up.is_set():
+            down_for = retries.seconds_since_start or 0.0
+            longest = min(PAUSE_MAX, PAUSE_MIN + _PAUSE_GROWTH * down_for)
+        return random.uniform(max(PAUSE_MIN, longest / 2), longest)  # noqa: S311
+
+    async def _sleep(self, seconds: float) -> None:
+        """Pause; contact from the peer ends that once the last attempt had its time."""
+        with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
+                if self._attempts:
+                    await asyncio.wait(self._attempts, timeout=PAUSE_MIN)
                 await self._redial_now.wait()
-        except TimeoutError:
-            return
-        self._redial_now.clear()
 
     async def _attempt(self) -> None:
+        # No error leaves this task: its traceback would keep the socket open.
         try:
             await self._run_stream()
-        except _RedialNowError:
-            raise
         except grpc.aio.AioRpcError as error:
             if is_removal(error):
                 self._local.on_removed(self._peer)
             cause = describe_rpc_error(error, self._address, self._local)
-            raise self._lost(cause, is_refusal=is_refusal(error)) from None
+            self._record_failure(cause, is_refusal=is_refusal(error))
         except (TimeoutError, WireError, StreamLostError, *_CALL_ENDED) as error:
-            raise self._lost(str(error) or f"{self._address}: no response") from None
+            self._record_failure(str(error) or f"{self._address}: no response")
 
-    def _lost(self, cause: str, *, is_refusal: bool = False) -> StreamLostError:
+    def _record_failure(self, cause: str, *, is_refusal: bool = False) -> None:
+        if self.connected:
+            return  # Another attempt has succeeded.
         self._counters.dropped += self._queue.clear()
         if self._kind is StreamKind.LINK:
             self._quality.last_error = cause
             self._log_failure(cause, is_refusal=is_refusal)
-        return StreamLostError(cause)
 
     async def _run_stream(self) -> None:
         channel = open_channel(
@@ -189,8 +210,13 @@ class Dialer:
             start = channel.stream_stream(self._kind.method, None, None)
             call: Call = start(None, metadata=self._local.metadata)
             async with asyncio.timeout(CONNECT_DEADLINE):
-                await first_of(self._handshake(call), self._abort_on_peer_contact())
+                welcome = await self._handshake(call)
+            if self.connected:
+                return
+            self._protocol = welcome.protocol
             self._set_connected(is_up=True)
+            self._cancel_other_attempts()
+            self.on_connected(welcome)
             try:
                 await first_of(
                     self._read(call),
@@ -214,22 +240,18 @@ class Dialer:
             f"{self._address}: reconnecting because the heartbeat connection was lost"
         )
 
-    async def _abort_on_peer_contact(self) -> None:
-        # After a partition, an attempt may still wait for a packet that was lost. The
-        # peer has reached us, so a new attempt will be faster.
-        await asyncio.sleep(_HANDSHAKE_GRACE)
-        self._redial_now.clear()
-        await self._redial_now.wait()
-        raise _RedialNowError(self._address)
+    def _cancel_other_attempts(self) -> None:
+        for each in self._attempts - {asyncio.current_task()}:
+            each.cancel()
 
-    async def _handshake(self, call: Call) -> None:
+    async def _handshake(self, call: Call) -> Welcome:
         local = self._local
         hello = Hello(node=local.node, instance=local.instance, lineage=local.lineage())
         await call.write(frame_to_bytes(hello))
         response = frame_from_bytes(await _read_bytes(call))
         if not isinstance(response, Welcome):
             raise StreamLostError(f"{self._address}: expected Welcome, got {response}")
-        self._protocol = response.protocol
+        return response
 
     async def _read(self, call: Call) -> None:
         while True:
@@ -274,17 +296,20 @@ class Dialer:
         self.connected = is_up
         if is_up:
             self.up.set()
+            self._down.clear()
+        else:
+            self._down.set()
         if self._kind is StreamKind.LINK:
             self._quality.set_connected(self._loop.time(), is_up=is_up)
         if is_up and self._kind is StreamKind.LINK:
-            self._logged_cause = ""
+            self._logged_causes.clear()
             text = f"connected to `{self._peer}` at {self._address}"
             self._log("peer-connected", Level.INFO, text)
 
     def _log_failure(self, cause: str, *, is_refusal: bool) -> None:
         # Log each cause once, so that a dead peer does not flood the log.
-        if cause != self._logged_cause:
-            self._logged_cause = cause
+        if cause not in self._logged_causes and len(self._logged_causes) < _CAUSES_MAX:
+            self._logged_causes.add(cause)
             level = Level.ERROR if is_refusal else Level.WARNING
             name = "peer-refuses" if is_refusal else "peer-unreachable"
             self._log(name, level, f"no connection to `{self._peer}`: {cause}")

@@ -9,6 +9,7 @@ from clusterd.membership.heartbeat import LinkMessage, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.net.bulk import BulkSender
 from clusterd.net.channels import open_channel
+from clusterd.net.datagram_link import DatagramLink
 from clusterd.net.dialer import Dialer
 from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.link_quality import LinkQuality, LinkTarget
@@ -17,7 +18,7 @@ from clusterd.net.statistics import TrafficCounters
 from clusterd.net.streams import SERVICE, StreamKind
 from clusterd.raft.message import Message
 from clusterd.wire.bulk import request_to_bytes, response_from_bytes
-from clusterd.wire.frame import Frame
+from clusterd.wire.frame import Frame, Welcome
 from clusterd.wire.raft import estimate_size
 
 BULK_THRESHOLD = 1024 * 1024
@@ -46,6 +47,8 @@ class Link:
         target = LinkTarget(name, address, self.quality)
         self._heartbeats = Dialer(local, target, StreamKind.LINK, counters, on_frame)
         self._raft = Dialer(local, target, StreamKind.RAFT, counters, on_frame)
+        self.datagrams = DatagramLink(local, address)
+        self._heartbeats.on_connected = self._on_connected
         self._heartbeats.on_lost = self._reset_other_connections
         self._bulk = BulkSender(local, target, counters)
         self._request_channel: grpc.aio.Channel | None = None
@@ -76,6 +79,11 @@ class Link:
     def received_at(self) -> float:
         """Loop time of the last data on the heartbeat stream; 0 while it is down."""
         return self._heartbeats.received_at if self._heartbeats.connected else 0.0
+
+    @property
+    def last_data_at(self) -> float:
+        """Loop time of the last data on a heartbeat stream, also one that has ended."""
+        return self._heartbeats.received_at
 
     def skip_backoff(self) -> None:
         """Reconnect without delay, because the peer has just connected to us."""
@@ -133,6 +141,10 @@ class Link:
         self._counters.count_received(len(response))
         return response_from_bytes(response)
 
+    def _on_connected(self, welcome: Welcome) -> None:
+        self.datagrams.set_ticket(welcome.ticket)
+        self._raft.skip_backoff()
+
     def _reset_other_connections(self) -> None:
         # The other connections share the failed path, but would only notice when TCP
         # times out.
@@ -149,6 +161,7 @@ class Link:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self._tasks.clear()  # Their tracebacks keep the connections open.
+        await self.datagrams.stop()
         await self._bulk.stop()
         await asyncio.gather(*self._closing, return_exceptions=True)
         if self._request_channel is not None:

@@ -4,12 +4,13 @@ All streams share it. It also holds their timeout and the callbacks into the dae
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from clusterd.model.lineage import Lineage
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.channels import INSTANCE_KEY, RAFT_ID_KEY
+from clusterd.net.datagrams import Datagrams
 from clusterd.net.tls import Credentials
 
 SILENCE_MIN = 1.0
@@ -41,6 +42,7 @@ class LocalNode:
     """Returns the current lineage of this node's log."""
     slowest_heartbeat: float = 0.0
     """While the timing profile changes: the longest interval that a peer may use."""
+    datagrams: Datagrams = field(default_factory=Datagrams)
 
     @property
     def metadata(self) -> tuple[tuple[str, str], ...]:

@@ -8,7 +8,7 @@ timeout, the link that responded most recently becomes active.
 import asyncio
 from collections.abc import Callable, Sequence
 
-from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of
 from clusterd.net.link import Link
@@ -67,6 +67,17 @@ class Peer:
         """Send a heartbeat on every link."""
         for each in self.links:
             each.send_link(message)
+
+    def back_up(self, renew: Renew) -> None:
+        """Repeat a renewal as datagrams if no link's stream responds."""
+        now = asyncio.get_running_loop().time()
+        silence = now - max([each.last_data_at for each in self.links])
+        for each in self.links:
+            each.datagrams.back_up(renew, silence)
+
+    def send_datagram(self, message: LinkMessage) -> bool:
+        """Send a datagram on every link; return whether any could."""
+        return sum([each.datagrams.send(message) for each in self.links]) > 0
 
     async def stop(self) -> None:
         """Close all links."""

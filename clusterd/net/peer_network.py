@@ -98,6 +98,10 @@ class PeerNetwork:
             counters=self._counters_of,
             remotes=self.remotes,
         )
+        self._datagrams = self._local.datagrams
+        self._datagrams.on_message = self._handle_datagram
+        self._datagram_renewals: dict[NodeName, int] = {}
+        """The sequence number of each peer's last renewal that came as a datagram."""
         self._servers: dict[str, PeerServer] = {}
         self._listening = asyncio.Lock()
         self.port = 0
@@ -125,6 +129,14 @@ class PeerNetwork:
         taken = format_address(split_address(address)[0], port)
         self._servers[taken] = server
         await server.start()
+        try:
+            await self._datagrams.listen(taken)
+        except OSError as error:
+            text = (
+                f"cannot receive UDP on {taken}: {error.strerror}; heartbeats will"
+                " resume later after a network gap"
+            )
+            self._local.log(Note(name="no-udp", level=Level.WARNING, text=text))
         return taken
 
     @property
@@ -142,6 +154,7 @@ class PeerNetwork:
                     note = Note(name="no-link", level=Level.ERROR, text=str(error))
                     self._local.log(note)
             for address in self._servers.keys() - set(links_of(self._own_address)):
+                self._datagrams.stop_listening(address)
                 await self._servers.pop(address).stop(_GRACE)
 
     def set_credentials(self, credentials: Credentials) -> None:
@@ -153,6 +166,9 @@ class PeerNetwork:
         for stream in list(self._inbound.streams()):
             if not is_trusted(stream.certificate, credentials.trusted_cas):
                 stream.close()
+        self._datagrams.tickets.revoke(
+            lambda certificate: is_trusted(certificate, credentials.trusted_cas)
+        )
         if self.remotes is not None:
             self.remotes.close_untrusted(credentials.trusted_cas)
 
@@ -179,6 +195,7 @@ class PeerNetwork:
             self.remotes.close()
         await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
+        self._datagrams.close()
 
     def set_heartbeat(self, own: float, slowest: float) -> None:
         """Adapt all link timeouts to this node's and its peers' heartbeat intervals."""
@@ -227,6 +244,10 @@ class PeerNetwork:
         peer = self._peers.get(to)
         queue = None
         if isinstance(message, RenewAck):
+            if peer is not None and self._datagram_renewals.get(to) == message.sequence:
+                del self._datagram_renewals[to]
+                if peer.send_datagram(message):
+                    return
             # Acknowledge on the stream that delivered the renewal: it is known to work.
             queue = self._inbound.pop_ack_queue(to, message.sequence)
             if (link := self._only_link(to)) is not None and link.is_sending:
@@ -241,6 +262,8 @@ class PeerNetwork:
             self._counters_of(to).dropped += 1
         else:
             peer.send_link(message)
+        if peer is not None and isinstance(message, Renew):
+            peer.back_up(message)
 
     async def request(self, to: NodeName, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A gRPC deadline.
         """Send a request and return the response. Raises PeerUnreachableError."""
@@ -306,6 +329,14 @@ class PeerNetwork:
         if isinstance(frame, RenewAck) and (link := self._only_link(sender)):
             link.record_ack(frame)
         self._handle_frame(sender, frame)
+
+    def _handle_datagram(self, message: LinkMessage) -> None:
+        if isinstance(message, Renew):
+            self._datagram_renewals[message.sender] = message.sequence
+        elif (peer := self._peers.get(message.sender)) is not None:
+            for link in peer.links:
+                link.datagrams.record_ack(message)
+        self._handle_frame(message.sender, message)
 
     def _handle_frame(self, sender: NodeName, frame: Frame) -> None:
         match frame:

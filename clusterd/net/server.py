@@ -180,7 +180,7 @@ class PeerServer:
             await context.abort(grpc.StatusCode.ABORTED, "stream timed out")
 
     async def _run_stream(self, context: ServerContext, kind: StreamKind) -> None:
-        caller, protocol = await self._handshake(context)
+        caller, protocol = await self._handshake(context, kind)
         node = caller.node
         now, ended = self._now(), asyncio.Event()
         stream = InboundStream(
@@ -203,7 +203,9 @@ class PeerServer:
         finally:
             self._inbound.remove(node, stream)
 
-    async def _handshake(self, context: ServerContext) -> tuple[Caller, int]:
+    async def _handshake(
+        self, context: ServerContext, kind: StreamKind
+    ) -> tuple[Caller, int]:
         async with asyncio.timeout(CONNECT_DEADLINE):
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
@@ -216,8 +218,13 @@ class PeerServer:
         protocol = common_protocol(hello)
         if protocol is None:
             await self._refuse(context, _protocol_mismatch_message(hello))
+        local, ticket = self._local, b""
+        if kind is StreamKind.LINK:
+            certificate = _client_certificate(context)
+            tickets = local.datagrams.tickets
+            ticket = tickets.issue(caller.node, caller.instance, certificate)
         welcome = Welcome(
-            node=self._local.node, instance=self._local.instance, protocol=protocol
+            node=local.node, instance=local.instance, protocol=protocol, ticket=ticket
         )
         await context.write(frame_to_bytes(welcome))
         return caller, protocol

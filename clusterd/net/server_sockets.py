@@ -1,7 +1,7 @@
-"""Close a gRPC server's connections and filter new ones, for which gRPC has no API.
+"""Socket options and filters of the peer port, for which gRPC has no API.
 
-Its sockets are found among this process's descriptors. The filter is a classic BPF
-program; see SO_ATTACH_FILTER in socket(7) and the kernel's networking/filter.rst.
+A server's sockets are found among this process's descriptors. The filters are classic
+BPF programs; see SO_ATTACH_FILTER in socket(7) and networking/filter.rst.
 """
 
 import contextlib
@@ -17,6 +17,12 @@ from typing import TypeAlias
 Address: TypeAlias = IPv4Address | IPv6Address
 Endpoint: TypeAlias = tuple[Address, int]
 
+DSCP = 48
+"""CS6, network control, as for VRRP."""
+SEGMENT_MAX = 1220
+"""Bytes per TCP segment; fits the smallest MTU of IPv6, and so the usual tunnels."""
+
+_UDP_HEADER_BYTES = 8
 _SO_ATTACH_FILTER = 26
 _INSTRUCTION = struct.Struct("@HBBI")
 _LOAD_WORD, _LOAD_BYTE, _SHIFT_RIGHT, _JUMP_IF_EQUAL, _RETURN = (
@@ -35,6 +41,35 @@ def endpoint(host: str, port: int) -> Endpoint:
     """Return an address as it is in packets: IPv4 is not mapped into IPv6."""
     address = ip_address(host.partition("%")[0])
     return getattr(address, "ipv4_mapped", None) or address, port
+
+
+def limit_segments(port: int) -> None:
+    """Make both ends of each new connection to `port` send small segments.
+
+    A path that silently drops large packets then still carries the log.
+    """
+    for each in _tcp_sockets(port):
+        with contextlib.suppress(OSError):  # gRPC has closed it meanwhile.
+            if each.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
+                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, SEGMENT_MAX)
+
+
+def mark_packets(sender: socket.socket) -> None:
+    """Set the cluster's DSCP on a socket that is not gRPC's."""
+    sender.setsockopt(socket.IPPROTO_IP, socket.IP_TOS, DSCP << 2)
+    if sender.family == socket.AF_INET6:
+        sender.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_TCLASS, DSCP << 2)
+
+
+def accept_only_prefix(receiver: socket.socket, prefix: bytes) -> None:
+    """Make a UDP socket drop the datagrams that do not begin with these four bytes."""
+    program = (
+        _INSTRUCTION.pack(_LOAD_WORD, 0, 0, _UDP_HEADER_BYTES),
+        _INSTRUCTION.pack(_JUMP_IF_EQUAL, 0, 1, int.from_bytes(prefix)),
+        _INSTRUCTION.pack(_RETURN, 0, 0, 2**32 - 1),
+        _INSTRUCTION.pack(_RETURN, 0, 0, 0),
+    )
+    _attach_filter(receiver, b"".join(program))
 
 
 def enforce(

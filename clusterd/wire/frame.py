@@ -4,7 +4,7 @@ The protobuf schema is proto/clusterd/wire/v1/peers.proto.
 """
 
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import TypeAlias, assert_never
 
 from clusterd.membership.heartbeat import Renew, RenewAck
@@ -48,6 +48,8 @@ class Welcome:
     node: NodeName
     instance: str
     protocol: int
+    ticket: bytes = field(default=b"", repr=False)
+    """On a heartbeat stream: what the caller needs for `net.datagrams`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,7 +164,11 @@ def _from_wire(wire: peers_pb2.Frame) -> Frame:
         case "hello":
             return hello_from_wire(wire.hello)
         case "welcome":
-            node, instance = NodeName(wire.welcome.node), wire.welcome.instance
-            return Welcome(node=node, instance=instance, protocol=wire.welcome.protocol)
+            return Welcome(
+                node=NodeName(wire.welcome.node),
+                instance=wire.welcome.instance,
+                protocol=wire.welcome.protocol,
+                ticket=wire.welcome.ticket,
+            )
         case _:
             raise DecodingError("unknown frame type in a peer message")

@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from clusterd.wire.v1 import raft_pb2 as clusterd_dot_wire_dot_v1_dot_raft__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63lusterd/wire/v1/peers.proto\x12\x10\x63lusterd.wire.v1\x1a\x1b\x63lusterd/wire/v1/raft.proto\"\xeb\x02\n\x05\x46rame\x12(\n\x05hello\x18\x01 \x01(\x0b\x32\x17.clusterd.wire.v1.HelloH\x00\x12,\n\x07welcome\x18\x02 \x01(\x0b\x32\x19.clusterd.wire.v1.WelcomeH\x00\x12&\n\x04ping\x18\x03 \x01(\x0b\x32\x16.clusterd.wire.v1.PingH\x00\x12&\n\x04pong\x18\x04 \x01(\x0b\x32\x16.clusterd.wire.v1.PongH\x00\x12(\n\x05renew\x18\x05 \x01(\x0b\x32\x17.clusterd.wire.v1.RenewH\x00\x12/\n\trenew_ack\x18\x06 \x01(\x0b\x32\x1a.clusterd.wire.v1.RenewAckH\x00\x12+\n\x04raft\x18\x07 \x01(\x0b\x32\x1b.clusterd.wire.v1.RaftBatchH\x00\x12*\n\tfollowing\x18\x0f \x03(\x0b\x32\x17.clusterd.wire.v1.FrameB\x06\n\x04kind\"\x7f\n\x05Hello\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x14\n\x0cprotocol_min\x18\x03 \x01(\r\x12\x14\n\x0cprotocol_max\x18\x04 \x01(\r\x12*\n\x07lineage\x18\x05 \x01(\x0b\x32\x19.clusterd.wire.v1.Lineage\";\n\x07Welcome\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x10\n\x08protocol\x18\x03 \x01(\r\"\x15\n\x04Ping\x12\r\n\x05stamp\x18\x01 \x01(\x01\"\x15\n\x04Pong\x12\r\n\x05stamp\x18\x01 \x01(\x01\"\xa5\x04\n\x05Renew\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x10\n\x08sequence\x18\x03 \x01(\x04\x12\x0f\n\x07sent_at\x18\x04 \x01(\x01\x12\x0c\n\x04\x62oot\x18\x05 \x01(\t\x12\x10\n\x08instance\x18\x06 \x01(\t\x12\x31\n\x05heard\x18\x07 \x03(\x0b\x32\".clusterd.wire.v1.Renew.HeardEntry\x12+\n\x08refusals\x18\x08 \x03(\x0b\x32\x19.clusterd.wire.v1.Refusal\x12\x10\n\x08released\x18\t \x01(\x04\x12\x0f\n\x07version\x18\n \x01(\t\x12\x12\n\nhas_filter\x18\x0b \x01(\x08\x12\x11\n\tforfeited\x18\x0c \x01(\x04\x12\x10\n\x08watchdog\x18\r \x01(\x01\x12&\n\x05saved\x18\x0e \x01(\x0b\x32\x17.clusterd.wire.v1.Saved\x12\x0f\n\x07raft_id\x18\x0f \x01(\x04\x12\x16\n\x0e\x63overs_remotes\x18\x11 \x01(\x08\x12\x0f\n\x07stalled\x18\x12 \x03(\t\x12\x16\n\x0ehas_stale_view\x18\x13 \x01(\x08\x12\x0f\n\x07overdue\x18\x14 \x03(\t\x12\x17\n\x0fwatchdog_caveat\x18\x15 \x01(\t\x12*\n\x07lineage\x18\x16 \x01(\x0b\x32\x19.clusterd.wire.v1.Lineage\x1a,\n\nHeardEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x01:\x02\x38\x01\"M\n\x07Lineage\x12-\n\ttakeovers\x18\x01 \x03(\x0b\x32\x1a.clusterd.wire.v1.Takeover\x12\x13\n\x0bleader_term\x18\x02 \x01(\x04\"[\n\x05Saved\x12\x0f\n\x07raft_id\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x0c\n\x04vote\x18\x03 \x01(\x04\x12\x11\n\tlast_term\x18\x04 \x01(\x04\x12\x12\n\nlast_index\x18\x05 \x01(\x04\"H\n\x07Refusal\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x63k_age\x18\x03 \x01(\x01\x12\r\n\x05index\x18\x04 \x01(\x04\"\x8e\x02\n\x08RenewAck\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x10\n\x08sequence\x18\x03 \x01(\x04\x12\x0f\n\x07sent_at\x18\x04 \x01(\x01\x12\x0f\n\x07granted\x18\x05 \x01(\x08\x12+\n\nremembered\x18\x06 \x01(\x0b\x32\x17.clusterd.wire.v1.Saved\x12\x0f\n\x07raft_id\x18\x07 \x01(\x04\x12\x14\n\x0chas_diverged\x18\x0c \x01(\x08\x12*\n\x06voters\x18\x08 \x03(\x0b\x32\x1a.clusterd.wire.v1.VoterSet\x12\x0e\n\x06leader\x18\t \x01(\t\x12\x0f\n\x07\x61pplied\x18\n \x01(\x04\x12\x0c\n\x04view\x18\x0b \x01(\x04\"\x1c\n\x08VoterSet\x12\x10\n\x08raft_ids\x18\x01 \x03(\x04\"<\n\tRaftBatch\x12/\n\x08messages\x18\x01 \x03(\x0b\x32\x1d.clusterd.wire.v1.RaftMessage\"$\n\x05\x43hunk\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\r\n\x05total\x18\x02 \x01(\x04\"\t\n\x07Receipt\"\x18\n\x08Question\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\"\x16\n\x06\x41nswer\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x32\xfe\x01\n\x05Peers\x12<\n\x04Link\x12\x17.clusterd.wire.v1.Frame\x1a\x17.clusterd.wire.v1.Frame(\x01\x30\x01\x12<\n\x04Raft\x12\x17.clusterd.wire.v1.Frame\x1a\x17.clusterd.wire.v1.Frame(\x01\x30\x01\x12<\n\x04\x42ulk\x12\x17.clusterd.wire.v1.Chunk\x1a\x19.clusterd.wire.v1.Receipt(\x01\x12;\n\x03\x41sk\x12\x1a.clusterd.wire.v1.Question\x1a\x18.clusterd.wire.v1.Answerb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1c\x63lusterd/wire/v1/peers.proto\x12\x10\x63lusterd.wire.v1\x1a\x1b\x63lusterd/wire/v1/raft.proto\"\xeb\x02\n\x05\x46rame\x12(\n\x05hello\x18\x01 \x01(\x0b\x32\x17.clusterd.wire.v1.HelloH\x00\x12,\n\x07welcome\x18\x02 \x01(\x0b\x32\x19.clusterd.wire.v1.WelcomeH\x00\x12&\n\x04ping\x18\x03 \x01(\x0b\x32\x16.clusterd.wire.v1.PingH\x00\x12&\n\x04pong\x18\x04 \x01(\x0b\x32\x16.clusterd.wire.v1.PongH\x00\x12(\n\x05renew\x18\x05 \x01(\x0b\x32\x17.clusterd.wire.v1.RenewH\x00\x12/\n\trenew_ack\x18\x06 \x01(\x0b\x32\x1a.clusterd.wire.v1.RenewAckH\x00\x12+\n\x04raft\x18\x07 \x01(\x0b\x32\x1b.clusterd.wire.v1.RaftBatchH\x00\x12*\n\tfollowing\x18\x0f \x03(\x0b\x32\x17.clusterd.wire.v1.FrameB\x06\n\x04kind\"\x7f\n\x05Hello\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x14\n\x0cprotocol_min\x18\x03 \x01(\r\x12\x14\n\x0cprotocol_max\x18\x04 \x01(\r\x12*\n\x07lineage\x18\x05 \x01(\x0b\x32\x19.clusterd.wire.v1.Lineage\"K\n\x07Welcome\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x10\n\x08instance\x18\x02 \x01(\t\x12\x10\n\x08protocol\x18\x03 \x01(\r\x12\x0e\n\x06ticket\x18\x04 \x01(\x0c\"\x15\n\x04Ping\x12\r\n\x05stamp\x18\x01 \x01(\x01\"\x15\n\x04Pong\x12\r\n\x05stamp\x18\x01 \x01(\x01\"\xa5\x04\n\x05Renew\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x10\n\x08sequence\x18\x03 \x01(\x04\x12\x0f\n\x07sent_at\x18\x04 \x01(\x01\x12\x0c\n\x04\x62oot\x18\x05 \x01(\t\x12\x10\n\x08instance\x18\x06 \x01(\t\x12\x31\n\x05heard\x18\x07 \x03(\x0b\x32\".clusterd.wire.v1.Renew.HeardEntry\x12+\n\x08refusals\x18\x08 \x03(\x0b\x32\x19.clusterd.wire.v1.Refusal\x12\x10\n\x08released\x18\t \x01(\x04\x12\x0f\n\x07version\x18\n \x01(\t\x12\x12\n\nhas_filter\x18\x0b \x01(\x08\x12\x11\n\tforfeited\x18\x0c \x01(\x04\x12\x10\n\x08watchdog\x18\r \x01(\x01\x12&\n\x05saved\x18\x0e \x01(\x0b\x32\x17.clusterd.wire.v1.Saved\x12\x0f\n\x07raft_id\x18\x0f \x01(\x04\x12\x16\n\x0e\x63overs_remotes\x18\x11 \x01(\x08\x12\x0f\n\x07stalled\x18\x12 \x03(\t\x12\x16\n\x0ehas_stale_view\x18\x13 \x01(\x08\x12\x0f\n\x07overdue\x18\x14 \x03(\t\x12\x17\n\x0fwatchdog_caveat\x18\x15 \x01(\t\x12*\n\x07lineage\x18\x16 \x01(\x0b\x32\x19.clusterd.wire.v1.Lineage\x1a,\n\nHeardEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\x01:\x02\x38\x01\"M\n\x07Lineage\x12-\n\ttakeovers\x18\x01 \x03(\x0b\x32\x1a.clusterd.wire.v1.Takeover\x12\x13\n\x0bleader_term\x18\x02 \x01(\x04\"[\n\x05Saved\x12\x0f\n\x07raft_id\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12\x0c\n\x04vote\x18\x03 \x01(\x04\x12\x11\n\tlast_term\x18\x04 \x01(\x04\x12\x12\n\nlast_index\x18\x05 \x01(\x04\"H\n\x07Refusal\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x0f\n\x07\x61\x63k_age\x18\x03 \x01(\x01\x12\r\n\x05index\x18\x04 \x01(\x04\"\x8e\x02\n\x08RenewAck\x12\x0e\n\x06sender\x18\x01 \x01(\t\x12\x0f\n\x07session\x18\x02 \x01(\x04\x12\x10\n\x08sequence\x18\x03 \x01(\x04\x12\x0f\n\x07sent_at\x18\x04 \x01(\x01\x12\x0f\n\x07granted\x18\x05 \x01(\x08\x12+\n\nremembered\x18\x06 \x01(\x0b\x32\x17.clusterd.wire.v1.Saved\x12\x0f\n\x07raft_id\x18\x07 \x01(\x04\x12\x14\n\x0chas_diverged\x18\x0c \x01(\x08\x12*\n\x06voters\x18\x08 \x03(\x0b\x32\x1a.clusterd.wire.v1.VoterSet\x12\x0e\n\x06leader\x18\t \x01(\t\x12\x0f\n\x07\x61pplied\x18\n \x01(\x04\x12\x0c\n\x04view\x18\x0b \x01(\x04\"\x1c\n\x08VoterSet\x12\x10\n\x08raft_ids\x18\x01 \x03(\x04\"<\n\tRaftBatch\x12/\n\x08messages\x18\x01 \x03(\x0b\x32\x1d.clusterd.wire.v1.RaftMessage\"$\n\x05\x43hunk\x12\x0c\n\x04\x64\x61ta\x18\x01 \x01(\x0c\x12\r\n\x05total\x18\x02 \x01(\x04\"\t\n\x07Receipt\"\x18\n\x08Question\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\"\x16\n\x06\x41nswer\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x32\xfe\x01\n\x05Peers\x12<\n\x04Link\x12\x17.clusterd.wire.v1.Frame\x1a\x17.clusterd.wire.v1.Frame(\x01\x30\x01\x12<\n\x04Raft\x12\x17.clusterd.wire.v1.Frame\x1a\x17.clusterd.wire.v1.Frame(\x01\x30\x01\x12<\n\x04\x42ulk\x12\x17.clusterd.wire.v1.Chunk\x1a\x19.clusterd.wire.v1.Receipt(\x01\x12;\n\x03\x41sk\x12\x1a.clusterd.wire.v1.Question\x1a\x18.clusterd.wire.v1.Answerb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -39,35 +39,35 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_HELLO']._serialized_start=445
   _globals['_HELLO']._serialized_end=572
   _globals['_WELCOME']._serialized_start=574
-  _globals['_WELCOME']._serialized_end=633
-  _globals['_PING']._serialized_start=635
-  _globals['_PING']._serialized_end=656
-  _globals['_PONG']._serialized_start=658
-  _globals['_PONG']._serialized_end=679
-  _globals['_RENEW']._serialized_start=682
-  _globals['_RENEW']._serialized_end=1231
-  _globals['_RENEW_HEARDENTRY']._serialized_start=1187
-  _globals['_RENEW_HEARDENTRY']._serialized_end=1231
-  _globals['_LINEAGE']._serialized_start=1233
-  _globals['_LINEAGE']._serialized_end=1310
-  _globals['_SAVED']._serialized_start=1312
-  _globals['_SAVED']._serialized_end=1403
-  _globals['_REFUSAL']._serialized_start=1405
-  _globals['_REFUSAL']._serialized_end=1477
-  _globals['_RENEWACK']._serialized_start=1480
-  _globals['_RENEWACK']._serialized_end=1750
-  _globals['_VOTERSET']._serialized_start=1752
-  _globals['_VOTERSET']._serialized_end=1780
-  _globals['_RAFTBATCH']._serialized_start=1782
-  _globals['_RAFTBATCH']._serialized_end=1842
-  _globals['_CHUNK']._serialized_start=1844
-  _globals['_CHUNK']._serialized_end=1880
-  _globals['_RECEIPT']._serialized_start=1882
-  _globals['_RECEIPT']._serialized_end=1891
-  _globals['_QUESTION']._serialized_start=1893
-  _globals['_QUESTION']._serialized_end=1917
-  _globals['_ANSWER']._serialized_start=1919
-  _globals['_ANSWER']._serialized_end=1941
-  _globals['_PEERS']._serialized_start=1944
-  _globals['_PEERS']._serialized_end=2198
+  _globals['_WELCOME']._serialized_end=649
+  _globals['_PING']._serialized_start=651
+  _globals['_PING']._serialized_end=672
+  _globals['_PONG']._serialized_start=674
+  _globals['_PONG']._serialized_end=695
+  _globals['_RENEW']._serialized_start=698
+  _globals['_RENEW']._serialized_end=1247
+  _globals['_RENEW_HEARDENTRY']._serialized_start=1203
+  _globals['_RENEW_HEARDENTRY']._serialized_end=1247
+  _globals['_LINEAGE']._serialized_start=1249
+  _globals['_LINEAGE']._serialized_end=1326
+  _globals['_SAVED']._serialized_start=1328
+  _globals['_SAVED']._serialized_end=1419
+  _globals['_REFUSAL']._serialized_start=1421
+  _globals['_REFUSAL']._serialized_end=1493
+  _globals['_RENEWACK']._serialized_start=1496
+  _globals['_RENEWACK']._serialized_end=1766
+  _globals['_VOTERSET']._serialized_start=1768
+  _globals['_VOTERSET']._serialized_end=1796
+  _globals['_RAFTBATCH']._serialized_start=1798
+  _globals['_RAFTBATCH']._serialized_end=1858
+  _globals['_CHUNK']._serialized_start=1860
+  _globals['_CHUNK']._serialized_end=1896
+  _globals['_RECEIPT']._serialized_start=1898
+  _globals['_RECEIPT']._serialized_end=1907
+  _globals['_QUESTION']._serialized_start=1909
+  _globals['_QUESTION']._serialized_end=1933
+  _globals['_ANSWER']._serialized_start=1935
+  _globals['_ANSWER']._serialized_end=1957
+  _globals['_PEERS']._serialized_start=1960
+  _globals['_PEERS']._serialized_end=2214
 # @@protoc_insertion_point(module_scope)

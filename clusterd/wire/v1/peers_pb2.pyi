@@ -42,14 +42,16 @@ class Hello(_message.Message):
     def __init__(self, node: _Optional[str] = ..., instance: _Optional[str] = ..., protocol_min: _Optional[int] = ..., protocol_max: _Optional[int] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("node", "instance", "protocol")
+    __slots__ = ("node", "instance", "protocol", "ticket")
     NODE_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
     node: str
     instance: str
     protocol: int
-    def __init__(self, node: _Optional[str] = ..., instance: _Optional[str] = ..., protocol: _Optional[int] = ...) -> None: ...
+    ticket: bytes
+    def __init__(self, node: _Optional[str] = ..., instance: _Optional[str] = ..., protocol: _Optional[int] = ..., ticket: _Optional[bytes] = ...) -> None: ...
 
 class Ping(_message.Message):
     __slots__ = ("stamp",)

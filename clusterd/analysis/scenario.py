@@ -201,7 +201,7 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
     for member in state.members:
         profile = takeover_timing(state, member, in_force)
         fenced = _last_fencing_duration(state, member.name)
-        by_fencing = [] if fenced is None else [profile.loss + fenced]
+        by_fencing = [] if fenced is None else [profile.evicts_after + fenced]
         for name, release in leased_resources(state, member.name).items():
             bound = release_bound(state, member, release)
             by_lease = [] if bound is None else [takeover_wait(profile, bound)]

@@ -256,7 +256,8 @@ class FinalizedDocument(TypedDict):
 class TimingDocument(TypedDict):
     """The timing profile and its values in seconds.
 
-    `address_wait`: from a node's last heartbeat until its addresses may move. During a
+    `address_wait`: from a node's last heartbeat until its addresses may move.
+    `longest_gap`: the longest network gap that costs only its own length. During a
     change, `previous` lists the earlier profiles and `waiting_for` the nodes that have
     not confirmed the new one.
     """
@@ -267,6 +268,7 @@ class TimingDocument(TypedDict):
     lease: float
     drift: float
     address_wait: float
+    longest_gap: NotRequired[float]
     previous: list[str]
     waiting_for: list[str]
 

@@ -86,7 +86,7 @@ def due_command(context: Context, member: Member) -> Command | None:
 
 
 def check_eviction(context: Context, member: Member) -> Evict | None:
-    """Evict a member that has been silent towards a majority of voters for `loss`.
+    """Evict a member that has been silent towards a majority of voters for too long.
 
     Silence towards the coordinator alone indicates a broken link, not a failed node. A
     member whose lease ended asks to be evicted, because it needs a new session before
@@ -102,13 +102,13 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
         )
     if member.name == context.node:
         return None
-    if not _is_silent_for_majority(context, member):
+    limit = context.timing_of(member).evicts_after
+    if not _is_silent_for_majority(context, member, limit):
         return _check_stall(context, member)
     age = context.membership.silence(member.name, context.now)[context.node]
-    loss = context.timing_of(member).loss
     reason = f"heartbeat timeout after {age:.1f} s of silence"
-    if age <= loss:
-        reason = f"heartbeat timeout of {loss:.1f} s on a majority of the voters"
+    if age <= limit:
+        reason = f"heartbeat timeout of {limit:.1f} s on a majority of the voters"
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
     )
@@ -176,12 +176,11 @@ def better_leaders(context: Context) -> list[Member]:
     return [e for e in online if e.name not in broken] if context.node in broken else []
 
 
-def _is_silent_for_majority(context: Context, member: Member) -> bool:
-    """Tell whether a majority of the voters has had no heartbeat for `loss`."""
+def _is_silent_for_majority(context: Context, member: Member, limit: float) -> bool:
+    """Tell whether a majority of the voters has had no heartbeat for `limit`."""
     ids = {each.name: each.raft_id for each in context.state.full_members}
     silence = context.membership.silence(member.name, context.now)
-    loss = context.timing_of(member).loss
-    silent = [ids[w] for w, age in silence.items() if age > loss and w in ids]
+    silent = [ids[w] for w, age in silence.items() if age > limit and w in ids]
     return has_majority(context.voters, silent)
 
 
@@ -342,7 +341,7 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     steady = 0.0 if is_new else context.timing_of(member).loss
     if not is_reachable(context, member) or context.now - peer.heard_since < steady:
         return None
-    if _is_silent_for_majority(context, member):
+    if _is_silent_for_majority(context, member, context.timing_of(member).loss):
         return None  # The other voters cannot reach it yet, and would evict it.
     return _admit(context, member, peer.boot) if _follows_log(context, member) else None
 

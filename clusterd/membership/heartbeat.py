@@ -72,7 +72,8 @@ class Renew:
     instance: str = ""
     """Changes when the daemon restarts; a second live daemon is refused."""
     heard: Mapping[NodeName, float] = field(default_factory=dict)
-    """Seconds since the sender last heard a renewal of each other member."""
+    """Seconds since the sender last heard a renewal of each other member, without the
+    time in which it heard no majority."""
     refusals: tuple[Refusal, ...] = ()
     forfeited: int = 0
     """The newest session in which the sender starts no more exclusive resources."""
@@ -103,6 +104,8 @@ class Renew:
     """The helper processes that the sender is waiting for."""
     lineage: Lineage | None = None
     """From a full member, from log format 4 on."""
+    write_time: float = 0.0
+    """The seconds that the sender's disk takes for a write of the Raft log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,6 +9,7 @@ majority of the voters.
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from clusterd.membership.contact import GRACE_HEARTBEATS
 from clusterd.membership.heartbeat import (
     LinkMessage,
     Refusal,
@@ -17,14 +18,15 @@ from clusterd.membership.heartbeat import (
     Saved,
 )
 from clusterd.membership.log_progress import LogProgress
+from clusterd.membership.peak import Peak
 from clusterd.membership.peers import Peers, RemoteReport
 from clusterd.membership.remotes import REPORT_LIFETIME, RemoteSilence, is_well_formed
 from clusterd.membership.renewals import Identity, Renewals
 from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
-from clusterd.safety.lease import Voters
-from clusterd.safety.timing import REMOTE
+from clusterd.safety.lease import Voters, lease_base
+from clusterd.safety.timing import REMOTE, SLOW, Timing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +38,7 @@ class Outgoing:
 
 
 _MAY_BE_EVICTED = (MemberState.ONLINE, MemberState.LOST)
+_JUST_AFTER = 0.001
 
 
 class MembershipMachine(Renewals):
@@ -45,9 +48,9 @@ class MembershipMachine(Renewals):
     appended but not yet applied.
     """
 
-    def __init__(self, identity: Identity, heartbeat: float, loss: float, now: float):
-        """`heartbeat` and `loss` are in seconds, as in `safety.timing`."""
-        super().__init__(identity, heartbeat, now)
+    def __init__(self, identity: Identity, timing: Timing, now: float) -> None:
+        super().__init__(identity, timing.heartbeat, now)
+        self._evicts_after = timing.evicts_after
         self._started_at = now
         self._members: dict[NodeName, Member] = {}
         self._member_list: Iterable[Member] = ()
@@ -59,9 +62,13 @@ class MembershipMachine(Renewals):
         self._voters_since = now
         self._refused: Mapping[tuple[NodeName, int], int] = {}
         self._saved_to = float("inf")
-        self.peers = Peers(now, loss)
+        self._reported: set[tuple[NodeName, int]] = set()
+        """The refusals of full members in the last renewals, with their log indexes."""
+        self.peers = Peers(now, timing.loss)
         self.remote_silence = RemoteSilence(self.peers, now)
         self.log_progress = LogProgress(now)
+        self.longest_gap = Peak()
+        """By how much the renewals of a peer that kept running were overdue."""
         self.rollback_reports: dict[NodeName, Saved | None] = {}
         """Per peer that has responded: the position it saw if we were rolled back."""
         self.newest_id = 0
@@ -92,11 +99,11 @@ class MembershipMachine(Renewals):
         if voters != self._voters:
             self._voters, self._voters_since = voters, now
 
-    def set_timing(self, heartbeat: float, loss: float, now: float) -> None:
-        """Change the heartbeat interval and the loss timeout."""
-        self._heartbeat = heartbeat
-        self._next_at = min(self._next_at, now + heartbeat)
-        self.peers.gap = loss
+    def set_timing(self, timing: Timing, now: float) -> None:
+        """Change the heartbeat interval and the timeouts."""
+        self._heartbeat, self._evicts_after = timing.heartbeat, timing.evicts_after
+        self._next_at = min(self._next_at, now + timing.heartbeat)
+        self.peers.gap = timing.loss
 
     def refuse(
         self,
@@ -113,6 +120,17 @@ class MembershipMachine(Renewals):
         self._refused = sessions
         self._saved_to = saved_to
 
+    def report_new_refusals(self, now: float) -> None:
+        """Make the renewals due if they would report the eviction of a full member.
+
+        The takeover follows the eviction closely, and needs these reports.
+        """
+        if any(
+            (each.node, each.index) not in self._reported
+            for each in self._refusals(self._full, now)
+        ):
+            self._next_at = min(self._next_at, now)
+
     def tick(self, now: float) -> list[Outgoing]:
         """Send renewals to every other full member if they are due."""
         if not self._begin_round(now):
@@ -121,8 +139,11 @@ class MembershipMachine(Renewals):
         if self._grants(own, self.session):
             self._acked[own] = now
             self.peers.get(own).acked_at = now
-        heard = self.peers.ages(self._others, now)
+        self._update_contact(now)
+        heard = {name: self.peers.silence(name, now) for name in self._others}
+        self._report_timeouts_on_time(heard.values(), now)
         refusals = [*self._refusals(self._full, now)]
+        self._reported = {(each.node, each.index) for each in refusals}
         silent = None
         if self._remotes:
             silent = self.remote_silence.take_report(self._remotes, now)
@@ -134,6 +155,22 @@ class MembershipMachine(Renewals):
             now, heard, tuple(refusals), covers_remotes=silent is not None
         )
         return [Outgoing(to=name, message=renew) for name in self._others]
+
+    def _update_contact(self, now: float) -> None:
+        heard = {self._identity.raft_id: now}
+        for name in self._others:
+            if (peer := self.peers.get(name)).ever_heard:
+                heard[self._members[name].raft_id] = peer.heard_at
+        if (base := lease_base(self._voters, heard)) is not None:
+            self.peers.contact.run_until(base + GRACE_HEARTBEATS * self._heartbeat, now)
+
+    def _report_timeouts_on_time(self, silences: Iterable[float], now: float) -> None:
+        """Send the next renewals early if a silence reaches its limit before them."""
+        for silence in silences:
+            due = now + self._evicts_after - silence + _JUST_AFTER
+            is_counting = self.peers.contact.read(due) > self.peers.contact.read(now)
+            if silence <= self._evicts_after and due < self._next_at and is_counting:
+                self._next_at = due
 
     def receive(
         self, sender: NodeName, message: LinkMessage, now: float
@@ -193,7 +230,7 @@ class MembershipMachine(Renewals):
                     if subject in each.heard
                 },
             }
-        found = {self._identity.name: now - self.peers.get(subject).heard_at}
+        found = {self._identity.name: self.peers.silence(subject, now)}
         for observer in self._others:
             seen = self.peers.silence_seen_by(observer, subject, now)
             if observer != subject and seen is not None:
@@ -221,6 +258,25 @@ class MembershipMachine(Renewals):
             if peer.overdue and now - peer.heard_at <= loss:
                 found[member.name] = peer.overdue
         return found
+
+    def write_times(self, now: float) -> dict[NodeName, float]:
+        """Return the log write times of this node and of the full members it hears."""
+        found = {self._identity.name: self.write_time}
+        for name in self._others:
+            if now - (peer := self.peers.get(name)).heard_at <= self.peers.gap:
+                found[name] = peer.write_time
+        return found
+
+    def broken_links(self, now: float) -> frozenset[tuple[NodeName, NodeName]]:
+        """Return each other full member that we hear, with those that only it misses."""
+        loss = self.peers.gap
+        heard = [e for e in self._others if now - self.peers.get(e).heard_at <= loss]
+        return frozenset(
+            (observer, subject)
+            for observer in heard
+            for subject in heard
+            if self.peers.get(observer).heard.get(subject, 0.0) > 2 * loss
+        )
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:
         """Return when each voter that refuses `subject` can last have acknowledged it.
@@ -268,8 +324,17 @@ class MembershipMachine(Renewals):
                     ack_age=max(0.0, now - self._own_last_ack(member.name)),
                 )
 
+    def _measure_gap(self, renew: Renew, now: float) -> None:
+        """A gap that no profile survives is an outage, and no reason to change it."""
+        peer = self.peers.get(renew.sender)
+        gap = now - peer.heard_at - self._heartbeat
+        if peer.newest[0] == renew.instance and gap <= SLOW.longest_gap:
+            self.longest_gap.add(gap, now)
+
     def _acknowledge(self, renew: Renew, now: float) -> list[Outgoing]:
+        self._measure_gap(renew, now)
         peer = self.peers.record_renewal(renew, now)
+        self._update_contact(now)
         granted = self._grants(renew.sender, renew.session)
         if granted:
             peer.acked_at = now

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
+from clusterd.membership.contact import ContactClock
 from clusterd.membership.heartbeat import Refusal, Renew, Saved
 from clusterd.model.helper import Helper
 from clusterd.model.membership import WatchdogCaveat
@@ -25,6 +26,10 @@ class Peer:
     heard_at: float
     """When its last renewal arrived; this node's start if none has."""
     ever_heard: bool = False
+    contact_at: float = 0.0
+    """The reading of the contact clock at `heard_at`."""
+    newest: tuple[str, int] = ("", 0)
+    """The daemon instance and sequence number of the renewal that gave this state."""
     expected_since: float | None = None
     """When this node began to wait for the renewals of a remote member."""
     heard_since: float = 0.0
@@ -48,6 +53,7 @@ class Peer:
     remote_report: RemoteReport | None = None
     overdue: frozenset[Helper] = frozenset()
     stalled: tuple[NodeName, ...] = ()
+    write_time: float = 0.0
     stale_since: float | None = None
     """Since when every renewal of a remote member has reported a stale view."""
 
@@ -74,6 +80,7 @@ class Peers:
         self._start = start
         self.gap = gap
         self._peers: dict[NodeName, Peer] = {}
+        self.contact = ContactClock(start)
 
     def get(self, name: NodeName) -> Peer:
         """Return the state of a peer, creating an empty one if needed."""
@@ -82,11 +89,22 @@ class Peers:
         return self._peers[name]
 
     def record_renewal(self, renew: Renew, now: float) -> Peer:
-        """Update a full member's state from its renewal."""
-        peer = self.record_own_status(renew, now, self.gap)
+        """Update a full member's state from its renewal, unless a newer one came first.
+
+        Renewals overtake each other on redundant links, and as datagrams.
+        """
+        peer = self.get(renew.sender)
+        peer.contact_at = self.contact.read(now)
+        instance, sequence = peer.newest
+        if renew.instance == instance and renew.sequence < sequence:
+            _record_arrival(peer, now, self.gap)
+            return peer
+        peer.newest = renew.instance, renew.sequence
+        self.record_own_status(renew, now, self.gap)
         peer.heard = renew.heard
         peer.refusals = renew.refusals
         peer.stalled = renew.stalled
+        peer.write_time = renew.write_time
         if renew.covers_remotes:
             refusals = {each.node: each for each in renew.refusals}
             report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)
@@ -96,14 +114,11 @@ class Peers:
     def record_own_status(self, renew: Renew, now: float, gap: float) -> Peer:
         """Record only what the sender says about itself; `gap` is its loss timeout."""
         peer = self.get(renew.sender)
-        if not peer.ever_heard or now - peer.heard_at > gap:
-            peer.heard_since, peer.stale_since = now, None
+        _record_arrival(peer, now, gap)
         if not renew.has_stale_view:
             peer.stale_since = None
         elif peer.stale_since is None:
             peer.stale_since = now
-        peer.heard_at = now
-        peer.ever_heard = True
         peer.boot = renew.boot
         peer.forfeited = renew.forfeited
         peer.released = renew.released
@@ -128,6 +143,10 @@ class Peers:
     def ages(self, names: Iterable[NodeName], now: float) -> dict[NodeName, float]:
         """Return for how long each of `names` has been silent (seconds)."""
         return {name: now - self.get(name).heard_at for name in names}
+
+    def silence(self, name: NodeName, now: float) -> float:
+        """Return the part of a full member's silence in which a majority was heard."""
+        return self.contact.read(now) - self.get(name).contact_at
 
     def silence_seen_by(
         self, observer: NodeName, subject: NodeName, now: float
@@ -156,3 +175,9 @@ class Peers:
             if refusal.node == subject and refusal.index == index:
                 return peer.heard_at - refusal.ack_age
         return None
+
+
+def _record_arrival(peer: Peer, now: float, gap: float) -> None:
+    if not peer.ever_heard or now - peer.heard_at > gap:
+        peer.heard_since, peer.stale_since = now, None
+    peer.heard_at, peer.ever_heard = now, True

@@ -50,6 +50,7 @@ class Renewals:
         self.watchdog_caveat: WatchdogCaveat | None = None
         self.saved: Saved | None = None
         self.lineage: Lineage | None = None
+        self.write_time = 0.0
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
         self.overdue: frozenset[Helper] = frozenset()
@@ -140,6 +141,7 @@ class Renewals:
             has_stale_view=self.has_stale_view,
             overdue=self.overdue,
             lineage=self.lineage,
+            write_time=self.write_time,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

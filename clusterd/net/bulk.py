@@ -15,6 +15,8 @@ from clusterd.wire.bulk import ChunkAssembler, chunks
 
 TRANSFER_TIMEOUT = 30.0
 """Seconds after which a transfer is abandoned; Raft then resends."""
+_CHANNEL_OPTIONS = {"grpc.dscp": 0}
+"""A snapshot must not fill the switch queue of the heartbeats."""
 
 
 async def receive_bulk_message(stream: Stream) -> tuple[Message, int]:
@@ -23,8 +25,6 @@ async def receive_bulk_message(stream: Stream) -> tuple[Message, int]:
     while isinstance(data := await stream.read(), bytes):
         assembly.add(data)
     return assembly.message(), assembly.size
-_CHANNEL_OPTIONS = {"grpc.dscp": 0}
-"""A snapshot must not fill the switch queue of the heartbeats."""
 
 
 class BulkSender:

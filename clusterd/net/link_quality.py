@@ -31,7 +31,14 @@ class LinkQuality:
         """The most recent failure; cleared when the link connects."""
         self._pending: dict[int, float] = {}
         self._outcomes: deque[bool] = deque(maxlen=LOSS_WINDOW)
+        self._round_trips: deque[float] = deque(maxlen=LOSS_WINDOW)
         self._disconnects: deque[float] = deque(maxlen=FLAP_THRESHOLD)
+
+    @property
+    def usual_rtt(self) -> float:
+        """The median of the recent round trips in seconds; 0 before the first."""
+        times = sorted(self._round_trips)
+        return times[len(times) // 2] if times else 0.0
 
     def record_renewal(self, sequence: int, now: float) -> None:
         """Record that the renewal with this sequence number was sent."""
@@ -43,6 +50,7 @@ class LinkQuality:
         sent = self._pending.pop(sequence, None)
         if sent is not None:
             self.rtt = now - sent
+            self._round_trips.append(self.rtt)
             self._outcomes.append(now - sent <= ACK_TIMEOUT)
         return sent is not None
 

@@ -310,6 +310,7 @@ class PeerNetwork:
                 rtt=link.quality.rtt,
                 loss=link.quality.loss(now),
                 last_error=link.quality.last_error,
+                usual_rtt=link.quality.usual_rtt,
             )
             for name, peer in sorted(self._peers.items())
             for link in peer.links

@@ -39,6 +39,8 @@ class LinkStatistics:
     rtt: float | None
     loss: float
     last_error: str = ""
+    usual_rtt: float = 0.0
+    """The median of the last 100 round trips; 0 before the first."""
 
 
 @dataclass(slots=True)

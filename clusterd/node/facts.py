@@ -4,7 +4,7 @@ These values are not replicated. They include whether the node's lease, its righ
 exclusive resources, is valid.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
@@ -45,6 +45,12 @@ class Facts:
     """The helper processes that each member, this node included, is waiting for."""
     diverged: frozenset[NodeName] = frozenset()
     """The peers that have committed a Raft log of their own."""
+    write_times: dict[NodeName, float] = field(default_factory=dict)
+    broken_links: frozenset[tuple[NodeName, NodeName]] = frozenset()
+    """With `write_times`, as in `LocalView`."""
+    longest_gap: float = 0.0
+    longest_write: float = 0.0
+    """With `longest_gap`, as in `state.vitals.Conditions`."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -67,4 +73,6 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         stalled=facts.stalled,
         overdue=facts.overdue,
         diverged=facts.diverged,
+        write_times=facts.write_times,
+        broken_links=facts.broken_links,
     )

@@ -73,8 +73,8 @@ class FencingDriver:
         self._powering_on: dict[str, Fencing] = {}
         """The reboots whose `on` was submitted, by request number."""
         self._proposed: dict[tuple[str, NodeName], float] = {}
-        self._lost: dict[tuple[NodeName, int], float] = {}
-        """When each session was first seen as lost."""
+        self._heard_lost: dict[tuple[NodeName, int], float] = {}
+        """When the node of each lost session was first heard."""
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
         """Store the capabilities read from the fence agents' metadata."""
@@ -133,7 +133,7 @@ class FencingDriver:
         self._fencer = Fencer(str(term), self._rng)
         self._term = term
         self._configuration, self._peers = None, None
-        self._submitted, self._proposed, self._lost = {}, {}, {}
+        self._submitted, self._proposed, self._heard_lost = {}, {}, {}
         self._ending, self._powering_on = set(), {}
         self._fencer.handle(
             inputs.Adopt(past=context.state.fencings, wall=context.wall),
@@ -276,7 +276,7 @@ class FencingDriver:
             return
         if member is None or member.state is MemberState.OFFLINE:
             reason = "the node's resources are known to be stopped"
-        elif member.evicted_at < fencing.number and _is_back(member, context):
+        elif member.evicted_at < fencing.number and self._is_spared(member, context):
             reason = "the node has rejoined the cluster and no longer needs fencing"
         else:
             return
@@ -287,22 +287,14 @@ class FencingDriver:
     def _fence_lost_nodes(
         self, context: Context, members: Iterable[Member]
     ) -> Iterator[FencingOutput]:
-        """Request fencing of each lost node that may hold a resource, if possible.
-
-        A node that still sends heartbeats gets time to release by itself.
-        """
+        """Request fencing of each lost node that may hold a resource, if possible."""
         configuration = context.state.configuration
         for member in members:
             if member.state is not MemberState.LOST or context.state.fencing_of(
                 member.name
             ):
                 continue
-            since = self._lost.setdefault((member.name, member.session), context.now)
-            lease = context.timing_of(member).lease
-            grace = 2 * lease + teardown_time(context.state, member.name)
-            if _is_heard(member, context) and context.now - since < grace:
-                continue
-            if _is_back(member, context):
+            if self._is_spared(member, context):
                 continue
             held = [
                 name
@@ -321,6 +313,20 @@ class FencingDriver:
                     author=context.node,
                     wall=context.wall,
                 )
+
+    def _is_spared(self, member: Member, context: Context) -> bool:
+        """Return whether a lost node is back, or still has time to release by itself.
+
+        It gets that time once per session, so that a flapping node is fenced in the end.
+        """
+        if member.state is MemberState.LOST and _is_heard(member, context):
+            session = (member.name, member.session)
+            since = self._heard_lost.setdefault(session, context.now)
+            lease = context.timing_of(member).lease
+            grace = 2 * lease + teardown_time(context.state, member.name)
+            if context.now - since < grace:
+                return True
+        return _is_back(member, context)
 
     def _unfence_nodes(
         self, context: Context, members: Iterable[Member]

@@ -172,9 +172,7 @@ class NodeMachine:
             instance=settings.instance,
             version=settings.version,
         )
-        self._membership = MembershipMachine(
-            identity, timing.heartbeat, timing.loss, now
-        )
+        self._membership = MembershipMachine(identity, timing, now)
         self._balancers = BalancerReconciler(settings.name)
         self._may_sync_proxies = False
         self._last_restored = restored.entries[-1].index if restored.entries else 0
@@ -290,6 +288,10 @@ class NodeMachine:
             stalled=self._membership.stalled_members(now),
             overdue=self._membership.overdue_helpers(now),
             diverged=self._divergence.peers(self.state, now),
+            write_times=self._membership.write_times(now),
+            broken_links=self._membership.broken_links(now),
+            longest_gap=self._membership.longest_gap.value(now),
+            longest_write=self._write_timer.longest.value(now),
         )
 
     @property
@@ -429,7 +431,7 @@ class NodeMachine:
             case LinkReceived(sender=sender, message=message):
                 return self._on_link_message(sender, message)
             case Persisted(correlation_id=correlation_id):
-                self._write_timer.end(correlation_id)
+                self._write_timer.end(correlation_id, self._now)
                 return self._process_raft_output(self._driver.persisted(correlation_id))
             case PersistFailed(reason=reason):
                 self._driver.transfer_leadership()
@@ -555,7 +557,19 @@ class NodeMachine:
         is_leader = sender == self._address_book.name(self._driver.leader)
         if is_leader and self._membership.join_round(self._now):
             return [*self._tick(), *acks]
+        if self._coordinator.is_in_charge and self._may_decide_on(message):
+            return [*acks, *self._tick()]
         return [*acks]
+
+    def _may_decide_on(self, report: Renew) -> bool:
+        """Tell whether a report may complete an eviction or begin a takeover wait."""
+        limit, refused = self.settings.timing.evicts_after, report.refusals
+        return any(
+            report.heard.get(each.name, 0.0) > limit
+            if each.state is MemberState.ONLINE
+            else each.state is MemberState.LOST and bool(refused)
+            for each in self.state.full_members
+        )
 
     def _tick(self) -> list[Effect]:
         self._ticker.run_due_ticks(self._now)
@@ -565,6 +579,7 @@ class NodeMachine:
             self._driver.transfer_leadership()
         self._membership.saved = self._driver.saved
         self._membership.lineage = self.lineage
+        self._membership.write_time = self._write_timer.write_time(self._now)
         if self._has_vote and self._live_leader(self._now) is not None:
             self._membership.remote_silence.note_listening(self._now)
         if self._driver.is_leader:
@@ -637,6 +652,7 @@ class NodeMachine:
         effects = list(output.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
+        self._membership.report_new_refusals(self._now)
         if output.has_restored:
             self._host.operations.resync()
             self._relay.recheck_views()
@@ -679,7 +695,7 @@ class NodeMachine:
         local = self.timing
         timing = local.in_force
         self.settings = replace(self.settings, timing=timing)
-        self._membership.set_timing(timing.heartbeat, timing.loss, self._now)
+        self._membership.set_timing(timing, self._now)
         self._host.lease.length = local.lease
         self._write_timer.loss = timing.loss
         self._driver.set_timing(local.fastest, timing.loss)

@@ -14,6 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from clusterd.membership.heartbeat import Saved
+from clusterd.membership.peak import Peak
 from clusterd.model.lineage import with_takeover
 from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
@@ -46,6 +47,8 @@ SLOW_WRITE_REPORT_INTERVAL = 10.0
 
 This limits leadership transfers when all disks are slow.
 """
+WRITE_TIME_LIFETIME = 60.0
+"""Seconds for which a completed write tells how slow the disk is."""
 
 
 class WriteTimer:
@@ -57,6 +60,9 @@ class WriteTimer:
     def __init__(self, loss: float) -> None:
         self.loss = loss
         self._running: deque[tuple[int, float]] = deque()  # ID, start
+        self._durations = deque((0.0, 0.0), maxlen=2)
+        self._ended_at = float("-inf")
+        self.longest = Peak()
         self._newest = 0
         self._reported_id = 0
         self._reported_at = float("-inf")
@@ -67,10 +73,23 @@ class WriteTimer:
             self._newest = correlation_id
             self._running.append((correlation_id, now))
 
-    def end(self, correlation_id: int) -> None:
+    def end(self, correlation_id: int, now: float) -> None:
         """Record that this write and all earlier ones have completed."""
+        if self._running and self._running[0][0] <= correlation_id:
+            self._durations.append(self._pending_for(now))
+            self.longest.add(self._durations[-1], now)
+            self._ended_at = now
         while self._running and self._running[0][0] <= correlation_id:
             self._running.popleft()
+
+    def write_time(self, now: float) -> float:
+        """Return how long a write takes at present; a single past stall is ignored."""
+        is_recent = now - self._ended_at < WRITE_TIME_LIFETIME
+        return max(self._pending_for(now), min(self._durations) if is_recent else 0.0)
+
+    def _pending_for(self, now: float) -> float:
+        """Return for how long the disk has worked on the oldest pending write."""
+        return now - max(self._running[0][1], self._ended_at) if self._running else 0.0
 
     def is_stuck(self, now: float) -> bool:
         """Return whether the oldest pending write is slow."""

@@ -54,8 +54,8 @@ def lost_partner(context: Context) -> Member | None:
         return None
     other = next(each for each in members if each.name != context.node)
     peer = context.membership.peers.get(other.name)
-    is_lost = peer.ever_heard and context.now - peer.heard_at > context.timing.loss
-    return other if is_lost else None
+    is_silent = context.now - peer.heard_at > context.timing.evicts_after
+    return other if peer.ever_heard and is_silent else None
 
 
 class TwoNodeTakeover:

@@ -44,6 +44,24 @@ class Timing:
             )
 
     @property
+    def evicts_after(self) -> float:
+        """The silence after which a member is evicted.
+
+        Nothing can be taken over before its lease has ended, and until then it may
+        return without harm. The reports on remote members are too rare to wait so long.
+        """
+        return self.loss if self.name == REMOTE.name else self.lease
+
+    @property
+    def longest_gap(self) -> float:
+        """The longest network gap that interrupts nothing beyond its own length.
+
+        The last renewal may be one heartbeat older than the gap, and the first one
+        after it must be acknowledged within another.
+        """
+        return round(self.lease - 2 * self.heartbeat, 6)
+
+    @property
     def removal_grace(self) -> float:
         """The longest time for which a removed member keeps voting.
 
@@ -84,7 +102,7 @@ FASTEST = Timing(name="fastest", heartbeat=0.05, loss=0.35, lease=0.6)
 FAST = Timing(name="fast", heartbeat=0.1, loss=0.6, lease=1.0)
 """Needs real-time priority (the worst scheduling gap under load is about 0.1 s)."""
 DEFAULT = Timing(name="default", heartbeat=0.25, loss=2.0, lease=3.0)
-"""For hosts without real-time priority."""
+"""For new clusters: it survives a switch that reconverges, and a busy host."""
 SLOW = Timing(name="slow", heartbeat=1.0, loss=8.0, lease=12.0)
 """For long-distance links and overloaded hypervisors."""
 REMOTE = Timing(name="remote", heartbeat=4.0, loss=12.0, lease=18.0)

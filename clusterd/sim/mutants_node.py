@@ -38,6 +38,11 @@ class _AnyTiming(Timing):
     def __post_init__(self) -> None:
         """Accept everything."""
 
+    @property
+    def evicts_after(self) -> float:
+        """Let a mutant change the eviction and the takeover wait separately."""
+        return self.loss
+
 
 def _unchecked_timing(
     timing: Timing, lease: float, loss: float | None = None

@@ -40,6 +40,7 @@ ProblemKind = Literal[
     "certificate",
     "disk-full",
     "disk-low",
+    "disk-slow",
     "secret-behind",
     "link-impaired",
     "lease-lost",

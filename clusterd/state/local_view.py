@@ -169,6 +169,10 @@ class LocalView:
     """The helper processes that each member, this node included, is waiting for."""
     diverged: frozenset[NodeName] = frozenset()
     """The peers that have committed a Raft log of their own."""
+    write_times: Mapping[NodeName, float] = field(default_factory=dict)
+    """The seconds that a write of the Raft log takes on each full member."""
+    broken_links: frozenset[tuple[NodeName, NodeName]] = frozenset()
+    """Pairs of other members that we hear; the first does not hear the second."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

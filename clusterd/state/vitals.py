@@ -7,6 +7,19 @@ from clusterd.model.names import NodeName, ResourceName
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Conditions:
+    """What a full member has measured, in seconds.
+
+    `gap` is the longest recent interruption of a peer's heartbeats, `write` the longest
+    recent write of the Raft log, and `round_trip` that of the slowest link.
+    """
+
+    gap: float = 0.0
+    round_trip: float = 0.0
+    write: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Vitals:
     """One node's health report. Sizes are in bytes; `*wall` fields are Unix time.
 
@@ -39,6 +52,8 @@ class Vitals:
     ca_ends_wall: float | None = None
     task_limit: int | None = None
     """The `pids.max` that the daemon shares with the resources (log format 3)."""
+    conditions: Conditions | None = None
+    """From a full member (log format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

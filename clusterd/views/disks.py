@@ -1,6 +1,7 @@
-"""Report members whose data directory is on a full or nearly full file system.
+"""Report members whose data directory is on a full, nearly full or slow file system.
 
-A member reports this in a private node attribute, which the scheduler does not read.
+A member reports its free space in a private node attribute, which the scheduler does
+not read, and its write time in the heartbeats, which need no disk.
 `clusterctl status`, `cluster health` and the log all use these rules.
 """
 
@@ -11,6 +12,7 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.names import NodeName
 from clusterd.state.attributes import attributes_of
 from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
+from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
@@ -19,6 +21,9 @@ ATTRIBUTE = "clusterd-disk"
 SUBJECT = "disk"
 DiskLevel: TypeAlias = Literal["full", "low", ""]
 """Empty if there is enough space."""
+
+SLOW_WRITE = 1.0
+"""Seconds. A failover needs several writes, one after another."""
 
 _FULL_BYTES, _LOW_BYTES = 50 << 20, 500 << 20
 _PROBLEMS: dict[DiskLevel, tuple[ProblemKind, Severity]] = {
@@ -70,3 +75,16 @@ def disk_problems(state: Replicated) -> Iterator[ProblemDocument]:
             since = min(each.since_wall for each in alike)
             found = problem(kind, severity, SUBJECT, text, "", _HINT, since)
             yield {**found, "nodes": nodes}
+
+
+def slow_disk_problems(local: LocalView) -> Iterator[ProblemDocument]:
+    """Yield one status problem for all members whose log writes are slow."""
+    slow = {n: t for n, t in sorted(local.write_times.items()) if t > SLOW_WRITE}
+    if slow:
+        nodes: list[str] = [*slow]
+        times = abbreviate(f"{node} {time:.1f} s" for node, time in slow.items())
+        text = f"the disk is slow on {abbreviate(nodes)}"
+        cause = f"changes and failovers wait for writes of the Raft log ({times})"
+        hint = "check the load and the device of /var/lib/clusterd"
+        found = problem("disk-slow", "warning", SUBJECT, text, cause, hint)
+        yield {**found, "nodes": nodes}

@@ -7,6 +7,7 @@ from typing import TypeAlias
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import primitives_of
+from clusterd.safety.timing import parse_timing
 from clusterd.state.documents import (
     HealthCheckDocument,
     HealthDocument,
@@ -38,6 +39,7 @@ from clusterd.views.failures import restart_loops
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 from clusterd.views.secrets import behind_problems
+from clusterd.views.timing_advice import timing_advice
 
 CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
@@ -67,6 +69,8 @@ def health_document(
         if name == "votes":
             findings += _missing_votes(state, found)
         checks += check_documents(name, ok_text, findings, is_limited=bool(remotes))
+    if timing and (advice := timing_advice(parse_timing(timing), peers)):
+        checks.append(_document("profile", *advice))
     if asked := [each for each in found if each.node in remotes]:
         checks.append(_document("remotes", *_remote_responses(asked)))
     checks += [_document("trust", *each) for each in _non_voters(state)]
@@ -79,8 +83,8 @@ def health_document(
         for e in behind_problems(state)
     ]
     checks += [
-        _document("protection", "ok", text, advice)
-        for text, advice in summaries(protection_documents(state, timing))
+        _document("protection", "ok", text, hint)
+        for text, hint in summaries(protection_documents(state, timing))
     ]
     return {
         "cluster": state.cluster,
@@ -210,7 +214,7 @@ def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
         for peer, error in each.links.items():
             if error:
                 text = f"{each.node} cannot reach {peer}: {error}"
-                hint = "open TCP ports 7447 and 7448 between all nodes"
+                hint = "open TCP ports 7447 and 7448 and UDP port 7447 between all nodes"
                 if peer in gone:
                     hint = f"clusterctl node show {peer}"
                 elif peer not in reached:

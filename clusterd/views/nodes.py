@@ -62,6 +62,10 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
         yield _document(group[0]) if len(group) == 1 else _merged(group)
     peers = {e.name for e in online if not e.is_remote and local.reaches(e.name)}
     yield from _bad_links(local, peers)
+    for pair in sorted({tuple(sorted(each)) for each in local.broken_links}):
+        text = f"the link between {' and '.join(pair)} is down"
+        hint = f"on {pair[0]}: clusterctl node link list"
+        yield problem("link-impaired", "warning", f"link {'-'.join(pair)}", text, "", hint)
 
 
 def _document(found: _NodeProblem) -> ProblemDocument:

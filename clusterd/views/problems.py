@@ -32,7 +32,7 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.views.bans import Bans
-from clusterd.views.disks import disk_problems
+from clusterd.views.disks import disk_problems, slow_disk_problems
 from clusterd.views.failover import failover_condition, failover_obstacles
 from clusterd.views.failures import (
     Failure,
@@ -115,7 +115,7 @@ def problems(
             for e in found
         ]
     found = [*_quorum_problems(state, local), *_unreleased(local), *found]
-    found = [*_split_brain(local), *found]
+    found = [*_split_brain(local), *found, *slow_disk_problems(local)]
     return sorted(found, key=lambda each: each["severity"] != "error")
 
 

@@ -40,6 +40,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         has_stale_view=renew.has_stale_view,
         overdue=sorted(each.value for each in renew.overdue),
         lineage=lineage_to_wire(renew.lineage),
+        write_time=renew.write_time,
     )
 
 
@@ -67,6 +68,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         has_stale_view=wire.has_stale_view,
         overdue=_helpers_from_wire(wire.overdue),
         lineage=lineage_from_wire(wire),
+        write_time=wire.write_time,
     )
 
 

@@ -39,6 +39,7 @@ async def get_timing(context: RequestContext) -> TimingDocument:
         "lease": profile.lease,
         "drift": profile.drift,
         "address_wait": round(takeover_wait(profile, BOUNDS.kernel_filter), 3),
+        "longest_gap": profile.longest_gap,
         "previous": [each.name for each in timing.previous],
         "waiting_for": [str(each) for each in unconfirmed(state)],
     }
@@ -76,7 +77,7 @@ async def set_timing(context: RequestContext, *, profile: str) -> ChangeAnswer:
     author, wall = context.request.author, context.backend.now_wall()
     summary = (
         f"timing profile changes from {old.name} to {new.name}: a node is lost after"
-        f" {new.loss:g} s instead of {old.loss:g} s"
+        f" {new.evicts_after:g} s instead of {old.evicts_after:g} s"
     )
     change = Change(
         commands=(SetTiming(profile=new, initial=old, author=author, wall=wall),),

@@ -75,8 +75,8 @@ cluster.add_lazy_commands("cluster_upgrade", "upgrade")
 @click.option(
     "--timing",
     help="Timing profile, which sets how soon an unresponsive node is declared lost:"
-    " ultrafast (0.2 s), fastest (0.35 s), fast (0.6 s), default (2 s) or slow (8 s)."
-    " If omitted, the profile is `fast` when the daemon has real-time priority.",
+    " ultrafast (0.25 s), fastest (0.6 s), fast (1 s), default (3 s) or slow (12 s)."
+    " If omitted, it is `default`, which survives network gaps of 2.5 s.",
 )
 @session_options()
 @direct_change("create a cluster on this node")
@@ -253,6 +253,8 @@ def _show_timing(session: Session) -> None:
         ("wait for an address", f"{found['address_wait']:.2f} s"),
         ("clock drift", f"{100 * found['drift']:g} %"),
     ]
+    if "longest_gap" in found:  # Not from a daemon before 0.4.0.
+        rows.append(("longest network gap", f"{found['longest_gap']:g} s"))
     lines = (
         line(_timing_headline(found)),
         BLANK_LINE,

@@ -57,7 +57,7 @@ from clusterd.net.certificate_files import (
 from clusterd.net.errors import NetworkError
 from clusterd.net.token import parse_token
 from clusterd.node.effects import Stop
-from clusterd.safety.timing import DEFAULT, FAST, parse_timing
+from clusterd.safety.timing import DEFAULT, parse_timing
 from clusterd.state.local_view import CertificateEnds
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -76,7 +76,7 @@ class Lifecycle:
         *,
         is_realtime: bool,
     ) -> None:
-        """With `is_realtime` priority, the short timers of `fast` are safe."""
+        """The shortest timing profile is refused without `is_realtime` priority."""
         self._paths = paths
         self._log = log
         self._on_stop = on_stop
@@ -429,7 +429,7 @@ class Lifecycle:
 
     def _timing_profile(self, requested: str) -> str:
         if not requested:
-            return (FAST if self._is_realtime else DEFAULT).name
+            return DEFAULT.name
         try:
             timing = parse_timing(requested)
         except ValueError as error:

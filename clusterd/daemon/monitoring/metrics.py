@@ -275,6 +275,17 @@ def _peer_metrics(engine: Engine) -> Iterable[Metric]:
     yield _counter("peer_sent_messages", "Messages sent to a peer.", sent)
     received = [(labels, each.received) for labels, each in peers]
     yield _counter("peer_received_messages", "Messages received from a peer.", received)
+    facts = engine.machine.facts(steady_time())
+    yield _gauge(
+        "longest_heartbeat_gap_seconds",
+        "Longest interruption of a peer's heartbeats in about a week.",
+        facts.longest_gap,
+    )
+    yield _gauge(
+        "raft_write_seconds",
+        "Time that a write of this node's Raft log takes at present.",
+        facts.write_times[engine.identity.name],
+    )
     remotes = engine.remotes.statistics()
     yield _gauge(
         "remote_streams",

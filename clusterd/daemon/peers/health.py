@@ -24,8 +24,8 @@ from clusterd.net.addresses import links_of, split_address
 from clusterd.net.certificate_checks import certificate_ends
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.statistics import LinkStatistics
-from clusterd.state.formats import FORMAT_2, FORMAT_3
-from clusterd.state.vitals import Vitals
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.vitals import Conditions, Vitals
 from clusterd.wire.peer_calls import VITALS, Failure
 
 ECHO_TIMEOUT = 0.3
@@ -46,6 +46,8 @@ async def report_vitals(
         vitals = replace(vitals, enabled_units={}, ca_ends_wall=None)
     if engine.state().format < FORMAT_3:
         vitals = replace(vitals, task_limit=None)
+    if engine.state().format < FORMAT_4:
+        vitals = replace(vitals, conditions=None)
     return vitals
 
 
@@ -77,11 +79,18 @@ async def _member_vitals(engine: AnyEngine, paths: Paths) -> Vitals:
         for each in state.configuration.primitives()
         if find_agent(each.agent, paths.agents) is None
     }
+    facts = engine.machine.facts(steady_time())
+    conditions = Conditions(
+        gap=facts.longest_gap,
+        round_trip=max((each.usual_rtt for each in links), default=0.0),
+        write=facts.longest_write,
+    )
     return replace(
         _machine_vitals(engine.identity.name, paths),
         certificate_ends_wall=ends.node_wall,
         ca_ends_wall=ends.ca_wall,
-        has_filter=engine.machine.facts(steady_time()).has_filter,
+        has_filter=facts.has_filter,
+        conditions=None if state.is_remote(engine.identity.name) else conditions,
         links={
             name: _link_error([e for e in links if e.peer == name]) for name in peers
         },

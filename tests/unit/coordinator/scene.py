@@ -24,7 +24,8 @@ class Scene:
         self.log = log
         self.now = 0.0
         identity = Identity(name=N1, raft_id=1, instance="i", version="1")
-        self.membership = MembershipMachine(identity, FAST.heartbeat, FAST.loss, 0.0)
+        self.membership = MembershipMachine(identity, FAST, 0.0)
+        self.membership.set_voters(VOTERS, 0.0)
         self.membership.boot = "n1-boot"
         self.membership.set_members(log.state.members)
 

@@ -1,4 +1,4 @@
-"""Detection of real-time priority, which selects the default timing profile."""
+"""Detection of real-time priority, which the shortest timing profile needs."""
 
 import subprocess
 import sys

@@ -83,7 +83,7 @@ def _starting(state: Replicated, instance: str) -> Replicated:
 
 def _membership(state: Replicated) -> MembershipMachine:
     identity = Identity(name=N1, raft_id=1, instance="a", version="1")
-    membership = MembershipMachine(identity, FAST.heartbeat, FAST.loss, 0.0)
+    membership = MembershipMachine(identity, FAST, 0.0)
     membership.boot = "boot"
     membership.set_members(state.members)
     return membership

@@ -90,8 +90,8 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
 
     Silence towards the coordinator alone indicates a broken link, not a failed node. A
     member whose lease ended asks to be evicted, because it needs a new session before
-    it can run anything again. One that gets no log is evicted too: every transition
-    would wait for it.
+    it can run anything again. One that gets no log is evicted too, as soon as an
+    operation or a result waits for that.
     """
     if _forfeited_session(context, member) >= member.session:
         return Evict(
@@ -116,12 +116,27 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
 
 def _check_stall(context: Context, member: Member) -> Evict | None:
     timeout = context.timing_of(member).stall_timeout
-    if _stall(context, member) <= timeout:
+    if _stall(context, member) <= timeout or _needs_no_log(context, member):
         return None
     what = "no current view" if member.is_remote else "no Raft log replication"
     reason = f"{what} for {timeout:.0f} s, although it sends heartbeats"
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
+    )
+
+
+def _needs_no_log(context: Context, member: Member) -> bool:
+    """Tell whether a stalled member's resources are healthy, and are not to change.
+
+    A member of an earlier version never says so, and neither does a remote one.
+    """
+    if any(each.pending for each in context.state.status.histories_on(member.name)):
+        return False
+    timeout = context.timing.stall_timeout
+    return any(
+        _stall(context, each) <= timeout
+        for name in context.membership.confirming_idle(member.name, context.now)
+        if (each := context.state.member(name)) is not None
     )
 
 
@@ -343,7 +358,22 @@ def check_admission(context: Context, member: Member) -> Admit | None:
         return None
     if _is_silent_for_majority(context, member, context.timing_of(member).loss):
         return None  # The other voters cannot reach it yet, and would evict it.
+    if not is_new and _is_eviction_near(context):
+        return None
     return _admit(context, member, peer.boot) if _follows_log(context, member) else None
+
+
+def _is_eviction_near(context: Context) -> bool:
+    """Tell whether a member that the log shows as online has probably failed.
+
+    Admissions wait for that: a former primary that starts now would count as having
+    followed a successor that is already dead.
+    """
+    return any(
+        _is_silent_for_majority(context, each, context.timing.loss / 2)
+        for each in context.state.full_members
+        if each.state is MemberState.ONLINE and each.name != context.node
+    )
 
 
 def check_runner_restart(context: Context, member: Member) -> Admit | None:

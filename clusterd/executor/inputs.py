@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from clusterd.model.names import InstanceName
+from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.resource import Release
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
@@ -122,12 +122,23 @@ class RunnerLost:
     """It is only silent so far."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Pause:
+    """Run nothing for these resources until the next `Pause`: they may be frozen.
+
+    Their running monitors are killed, and repeated afterwards.
+    """
+
+    resources: frozenset[ResourceName]
+
+
 Input: TypeAlias = (
     Begin
     | Cancel
     | Adopt
     | Recorded
     | Wake
+    | Pause
     | AgentExited
     | Noticed
     | RunnerAttached

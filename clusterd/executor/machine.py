@@ -29,6 +29,7 @@ from clusterd.executor.inputs import (
     Cancel,
     Input,
     Noticed,
+    Pause,
     Recorded,
     RunnerAttached,
     RunnerLost,
@@ -71,6 +72,7 @@ class ExecutorMachine:
         self._is_attached = False
         self._lost_at: float | None = None
         self._alive: frozenset[str] = frozenset()
+        self._paused: frozenset[ResourceName] = frozenset()
         self._queues: dict[ResourceName, ResourceQueue] = {}
         self._touched: dict[ResourceQueue, None] = {}
         """The queues that the current input may have changed, in order."""
@@ -88,6 +90,11 @@ class ExecutorMachine:
     def active_count(self) -> int:
         """The number of agents that are running or waiting for a slot."""
         return len(self._running) + len(self._limit)
+
+    @property
+    def has_unrecorded_results(self) -> bool:
+        """Whether a result is waiting for the log."""
+        return self._reports.deadline() is not None
 
     def use_default_limit(self, *, is_enabled: bool) -> None:
         """Switch the default concurrency limits on or off, from the next input."""
@@ -125,6 +132,8 @@ class ExecutorMachine:
                 self._attach(what, now)
             case RunnerLost():
                 self._detach(what, now)
+            case Pause(resources=resources):
+                self._pause(resources, now)
             case Wake():
                 pass  # Handled by `_process_queues`.
             case _:
@@ -184,6 +193,16 @@ class ExecutorMachine:
         self._finish_run(job.run)
         self._abandoned.add(job.run)
         self._effects.append(KillAgent(run=job.run))
+
+    def _pause(self, resources: frozenset[ResourceName], now: float) -> None:
+        self._paused = resources
+        self._touch(*self._queues.values())
+        for queue in tuple(self._running.values()):
+            job = None if queue.running is None else queue.running.job
+            if job and job.recurrence is not None and queue.name in resources:
+                queue.running = None
+                self._abandon(job)
+                job.recurrence.reschedule(now, at_once=True)
 
     # Daemon restart.
 
@@ -329,7 +348,8 @@ class ExecutorMachine:
         self._effects += [Report(result=each) for each in self._reports.due(now)]
 
     def _process_queue(self, queue: ResourceQueue, now: float) -> None:
-        if self._is_attached:
+        may_run = self._is_attached and queue.name not in self._paused
+        if may_run:
             if queue.running is not None and queue.running.overdue_at <= now:
                 self._overdue(queue, queue.running, now)
             queue.enqueue_due(now, self._run_name)
@@ -337,7 +357,7 @@ class ExecutorMachine:
         if queue.is_idle:
             del self._queues[queue.name]
         is_held = queue in self._limit
-        at = None if is_held else queue.deadline(is_attached=self._is_attached)
+        at = None if is_held else queue.deadline(is_attached=may_run)
         self._timers.set(queue, at)
 
     def _advance(self, queue: ResourceQueue, now: float) -> None:

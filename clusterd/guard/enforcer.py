@@ -26,9 +26,14 @@ from clusterd.host.guard_protocol import (
     has_same_resources,
 )
 from clusterd.model.guard_rule import GuardRule
+from clusterd.safety.timing import BOUNDS
 
 _NAMES_MAX = 20
 """Resource names in one event."""
+
+_FREEZABLE = (GuardRule.KERNEL, GuardRule.PROCESS, GuardRule.SUSPENDED)
+_FREEZE_WITHIN = BOUNDS.process / 2
+"""Seconds after the lease in which freezing must succeed, leaving time for a kill."""
 
 _OK: JsonObject = {"ok": True}
 
@@ -138,6 +143,8 @@ class LeaseEnforcer:
         self._released = 0
         self._asked = 0.0
         self._in_force = False
+        self._frozen: tuple[Hold, ...] | None = None
+        """While the session is frozen: the addresses that a thaw brings back."""
         self._final_renewal_at: float | None = None
         self._release: SessionRelease | None = None
         """The release of the last session, kept until a new session begins."""
@@ -151,7 +158,7 @@ class LeaseEnforcer:
 
     def resume(self, state: GuardState) -> None:
         """Continue from a previous guard's state, with the same deadline."""
-        self._lease = state.lease
+        self._lease = replace(state.lease, freeze_until=0.0)
         self._forfeited, self._released = state.forfeited, state.released
         self._in_force = state.lease.session > state.forfeited
         self._leased = state.lease.exclusive if self._in_force else {}
@@ -163,6 +170,8 @@ class LeaseEnforcer:
 
     def deadline(self) -> float | None:
         """Return when `tick` must be called next (boot-time seconds)."""
+        if self._frozen is not None:
+            return self._lease.freeze_until
         if self._in_force:
             final = self._final_renewal_at
             return self._lease.until if final is None else final
@@ -199,6 +208,11 @@ class LeaseEnforcer:
         """Whether a release is in progress and is not stuck."""
         return not self._is_release_reported and not self._reported_stuck
 
+    @property
+    def is_frozen(self) -> bool:
+        """Whether the lease has ended, and the resources await a thaw or a kill."""
+        return self._frozen is not None
+
     def attached_event(self) -> JsonObject:
         """Return the `attached` event for a daemon that has just connected."""
         return {
@@ -208,6 +222,7 @@ class LeaseEnforcer:
             "released": self._released,
             "watchdog": self.watchdog,
             "protocol": PROTOCOL,
+            "can_freeze": True,
         }
 
     def handle(self, request: Request) -> JsonObject | None:
@@ -261,8 +276,9 @@ class LeaseEnforcer:
 
     def _check_lease(self, now: float) -> None:
         if now >= self._lease.until:
-            self._observe_delay(now - self._lease.until)
-            self._end_session()
+            if self._frozen is None:
+                self._observe_delay(now - self._lease.until)
+            self._expire(self._lease.until)
         elif self._final_renewal_at is not None and now >= self._final_renewal_at:
             self._renew_kernel_timers()
 
@@ -300,16 +316,68 @@ class LeaseEnforcer:
         self._lease = lease
         self._in_force = True
         if lease.until <= now:
-            self._end_session(min(now, before.until) if was_in_force else now)
+            if was_in_force:
+                self._expire(min(now, before.until))
+            else:
+                self._end_session(now)
             return
         self._statistics.renewals += 1
         self._statistics.late_renewals += was_late
+        if self._frozen is not None:
+            self._thaw()
+            if not self._in_force:
+                return
+            changed = True
         if changed:
             self._suspend()
         self._renew_kernel_timers()
         self._try_save(self._save_deadline)
         if changed:
             self._try_save(self._save_state)
+
+    def _expire(self, ended: float) -> None:
+        """Freeze the resources of a lease that has ended, or else release them."""
+        may_freeze = self._clock() < self._lease.freeze_until
+        if not may_freeze or (self._frozen is None and not self._freeze(ended)):
+            self._end_session(ended)
+
+    def _freeze(self, ended: float) -> bool:
+        """Remove the addresses and freeze the processes; tell whether that worked."""
+        rules, held = self._lease.exclusive, self._addresses.held
+        if self._addresses.expected or any(e not in _FREEZABLE for e in rules.values()):
+            return False
+        if self._addresses.release_all():
+            return False
+        processes = [name for name, rule in rules.items() if rule == GuardRule.PROCESS]
+        try:
+            self._host.freeze(processes, lambda: self._clock() < ended + _FREEZE_WITHIN)
+        except OSError as error:
+            text = f"the resources cannot be frozen, so they are stopped: {error}"
+            self.events.append({"event": "trouble", "text": text})
+            return False
+        self._frozen = held
+        self.events.append({"event": "frozen", "session": self._lease.session})
+        return True
+
+    def _thaw(self) -> None:
+        """Bring back what was frozen under a valid lease, or end the session."""
+        held, self._frozen = self._frozen or (), None
+        try:
+            self._try_save(self._save_deadline)
+            self._save_state(*held)  # As in `_hold`.
+            for each in held:
+                self._addresses.check(each, self._lease.until)
+                self._addresses.hold(each, self._lease.until)
+            if self._clock() >= self._lease.until:
+                self._end_session()
+                return
+            self._host.thaw(each.address for each in held)
+        except (AddressRefusedError, OSError) as error:
+            text = f"the resources cannot be thawed, so they are stopped: {error}"
+            self.events.append({"event": "trouble", "text": text})
+            self._end_session()
+        else:
+            self.events.append({"event": "thawed", "session": self._lease.session})
 
     def _suspend(self) -> None:
         """Take the addresses of resources in maintenance out of the lease."""
@@ -367,6 +435,8 @@ class LeaseEnforcer:
         return _OK
 
     def _release_address(self, unwanted: Release) -> JsonObject:
+        if self._frozen is not None:
+            self._frozen = tuple(e for e in self._frozen if e.address.ip != unwanted.ip)
         try:
             self._addresses.release(unwanted.ip, unwanted.nic)
         except OSError as error:
@@ -379,7 +449,9 @@ class LeaseEnforcer:
         """End the session and start releasing its resources."""
         lease = self._lease
         self._in_force = False
-        self._final_renewal_at = None
+        if self._frozen is not None:
+            ended = self._clock()  # Nobody waits for these stops; give them their time.
+        self._final_renewal_at = self._frozen = None
         if GuardRule.FENCE in self._leased.values():
             self._needs_reset = True
         self._leased = {}
@@ -478,7 +550,8 @@ class LeaseEnforcer:
         return {
             "ok": True,
             "enforcement": self._enforcement.value,
-            "in_force": self._in_force,
+            "in_force": self._in_force and self._frozen is None,
+            "frozen": self._frozen is not None,
             "session": self._lease.session,
             "released": self._released,
             "until": self._lease.until,

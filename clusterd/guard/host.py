@@ -2,15 +2,20 @@
 
 import os
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import closing, suppress
 from pathlib import Path
 
+from clusterd.host.freezing import ProcessFreezer
 from clusterd.host.guard_protocol import encode, stops_object
 from clusterd.host.interpreter import module_command
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.stop_records import StopRecords
 from clusterd.model.guard_rule import StopStep
+from clusterd.netlink.addresses import Address
+from clusterd.netlink.neighbours import announce_all
+from clusterd.netlink.route import RouteSocket, parse_ip
 
 
 class LocalHost:
@@ -21,11 +26,29 @@ class LocalHost:
         self._cgroups = cgroups
         self._owned_objects = OwnedObjects.beside(socket)
         self._records = StopRecords.beside(socket)
+        self._freezer = ProcessFreezer(cgroups, self._owned_objects)
         self._teardown: int | None = None
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL; return the instances that still had something."""
         return kill_pass(instances, self._cgroups, self._owned_objects)
+
+    def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
+        """Freeze all processes of these instances. Raises OSError if one may run."""
+        self._freezer.freeze(instances, has_time)
+
+    def thaw(self, addresses: Iterable[Address]) -> None:
+        """Undo `freeze`, and announce these addresses. Raises OSError."""
+        self._freezer.thaw()
+        by_nic: dict[str, list[bytes]] = {}
+        for each in addresses:
+            by_nic.setdefault(each.nic, []).append(parse_ip(each.ip))
+        for nic, ips in by_nic.items():
+            # The address has not moved, so neighbours also find it by asking.
+            with suppress(OSError), closing(RouteSocket()) as kernel:
+                if (link := kernel.link(nic)) is not None and link.has_neighbours:
+                    announce_all(link, ips)
+        self._freezer.tidy()
 
     def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
         """Return the version of the stop record of each resource that has one."""

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from clusterd.model.guard_rule import GuardRule, StopStep
+from clusterd.netlink.addresses import Address
 from clusterd.safety.timing import BOUNDS
 
 POLL_INTERVAL = 0.02
@@ -31,6 +32,12 @@ class Host(Protocol):
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL without waiting; return those that still had something."""
+
+    def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
+        """Freeze all processes of these instances. Raises OSError if one may run."""
+
+    def thaw(self, addresses: Iterable[Address]) -> None:
+        """Undo `freeze`, and announce these addresses. Raises OSError."""
 
     def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
         """Return the version of the stop record of each resource that has one."""

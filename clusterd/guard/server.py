@@ -112,7 +112,8 @@ class Server:
                 continue
             if yield_to_successor is None or _read_signal(stop) != signal.SIGUSR1:
                 break
-            if not enforcer.is_releasing and self._hand_over(yield_to_successor):
+            is_busy = enforcer.is_releasing or enforcer.is_frozen
+            if not is_busy and self._hand_over(yield_to_successor):
                 return
         self._feeder.stop(is_holding=enforcer.is_holding or enforcer.is_overdue)
 

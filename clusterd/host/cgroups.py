@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 RESOURCES = "resources"
+FROZEN = "clusterd-frozen"
+"""The child cgroup that holds frozen processes; see `freezing`."""
 
 
 def create_resources_cgroup(parent: Path | None) -> Path:

@@ -66,6 +66,7 @@ class GuardClient:
     leases have gone unacknowledged for `stall_timeout` seconds, by which time the
     kernel has removed the addresses. `on_note` receives log messages.
     `logged_watchdog` returns the watchdog timeout that the other nodes count on.
+    `on_frozen(session, is_frozen)` reports that the resources were frozen or thawed.
     """
 
     def __init__(
@@ -79,7 +80,11 @@ class GuardClient:
         stall_timeout: float,
         arguments: Sequence[str] = (),
         logged_watchdog: Callable[[], float] = float,
+        on_frozen: Callable[[int, bool], None] = lambda *_: None,
     ) -> None:
+        self._on_frozen = on_frozen
+        self.can_freeze = False
+        """Whether the guard that answered last understands `freeze_until`."""
         self._path = socket_path.absolute()
         self._on_attached = on_attached
         self._on_released = on_released
@@ -177,6 +182,8 @@ class GuardClient:
         exclusive: Mapping[InstanceName, str],
         asked: float = 0.0,
         stops: Mapping[ResourceName, StopStep] | None = None,
+        *,
+        freeze_until: float = 0.0,
     ) -> None:
         """Tell the guard that the lease is valid until `until` (boot time).
 
@@ -189,6 +196,7 @@ class GuardClient:
             sent=boot_time(),
             asked=asked,
             stops=cast("Mapping[str, StopStep]", stops or {}),
+            freeze_until=freeze_until,
         )
         self._flush(self._lease)
         self._check_stall()
@@ -327,12 +335,15 @@ class GuardClient:
                 self._watchdog = seconds
                 protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
+                self.can_freeze = event.get("can_freeze") is True
                 self._identify(event.get("build"))
                 if self._lease is not None:
                     self._flush(replace(self._lease, sent=boot_time()))
                 self._on_attached(
                     has_filter=has_filter, forfeited=session, watchdog=seconds
                 )
+            case {"event": "frozen" | "thawed" as kind, "session": int() as session}:
+                self._on_frozen(session, kind == "frozen")
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
                 self._log(

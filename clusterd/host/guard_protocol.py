@@ -68,6 +68,10 @@ class Lease:
     the send time, if known, and measures the guard's latency. A non-zero `asked`
     requests a confirmation: it is echoed in `released` once everything named here is
     gone.
+
+    With `freeze_until`, the end of the lease only freezes the resources, at most until
+    then, and a valid lease thaws them. A guard that does not announce `can_freeze`
+    ignores it.
     """
 
     until: float
@@ -76,6 +80,7 @@ class Lease:
     sent: float | None = None
     asked: float = 0.0
     stops: Mapping[str, StopStep] = field(default_factory=dict)
+    freeze_until: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -209,6 +214,8 @@ def lease_datagram(lease: Lease, previous: Lease | None = None) -> bytes:
         message["exclusive"] = dict(lease.exclusive)
         if lease.stops:
             message["stops"] = stops_object(lease.stops)
+    if lease.freeze_until:
+        message["freeze_until"] = lease.freeze_until
     return encode({**message, "sent": lease.sent, "asked": lease.asked})
 
 
@@ -301,6 +308,7 @@ def _parse_lease(found: JsonObject, previous: Lease | None) -> Lease:
         sent=None if sent is None else _parse_seconds(sent, "sent"),
         asked=_parse_seconds(found.get("asked", 0.0), "asked"),
         stops=stops,
+        freeze_until=_parse_seconds(found.get("freeze_until", 0.0), "freeze_until"),
     )
 
 

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from clusterd.host import procfs
-from clusterd.host.cgroups import is_populated, kill_cgroup
+from clusterd.host.cgroups import FROZEN, is_populated, kill_cgroup
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.process import file_name
 from clusterd.host.process_tracking import ProcessOwners
@@ -45,6 +45,9 @@ def kill_pass(
         try:
             if is_populated(group):
                 remaining.add(name)
+            else:
+                with contextlib.suppress(OSError):
+                    (group / FROZEN).rmdir()
         except OSError:  # Unreadable, so not known to be empty.
             remaining.add(name)
     return tuple(name for name in names if name in remaining)

@@ -59,6 +59,10 @@ class OwnedObjects:
             # or address is now the host's own.
             file.unlink(missing_ok=True)
 
+    def unit(self, instance: str) -> UnitLease | None:
+        """Return the instance's systemd unit, if it has one. Raises OSError."""
+        return _unit_in(_read(self._directory / file_name(instance)))
+
     def remove(self, instance: str) -> bool:
         """Force an instance's unit or address down; True if it was already gone."""
         return not self.remove_all([instance])

@@ -106,6 +106,10 @@ class Renew:
     """From a full member, from log format 4 on."""
     write_time: float = 0.0
     """The seconds that the sender's disk takes for a write of the Raft log."""
+    idle_voters: tuple[int, ...] = ()
+    """If the sender has a lease and needs nothing from the log: its voters' IDs."""
+    idle_peers: tuple[NodeName, ...] = ()
+    """The peers that have just said so, with the same voters as the sender has."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -6,7 +6,7 @@ It runs on every node and needs no leader: a lease rests on the acknowledgements
 majority of the voters.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from clusterd.membership.contact import GRACE_HEARTBEATS
@@ -21,7 +21,7 @@ from clusterd.membership.log_progress import LogProgress
 from clusterd.membership.peak import Peak
 from clusterd.membership.peers import Peers, RemoteReport
 from clusterd.membership.remotes import REPORT_LIFETIME, RemoteSilence, is_well_formed
-from clusterd.membership.renewals import Identity, Renewals
+from clusterd.membership.renewals import LEADER_LEAD, Identity, Renewals
 from clusterd.model.helper import Helper
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
@@ -38,7 +38,8 @@ class Outgoing:
 
 
 _MAY_BE_EVICTED = (MemberState.ONLINE, MemberState.LOST)
-_JUST_AFTER = 0.001
+_JUST_AFTER = 1.5 * LEADER_LEAD
+"""Seconds; the leader sends its renewals early, but must not before a timeout."""
 
 
 class MembershipMachine(Renewals):
@@ -60,6 +61,10 @@ class MembershipMachine(Renewals):
         """The other full members, with which this node exchanges heartbeats."""
         self._voters: Voters = ()
         self._voters_since = now
+        self._voter_ids: tuple[int, ...] = ()
+        """The voters, unless they are changing."""
+        self.is_idle: Callable[[], bool] = lambda: False
+        """Tells whether this node has a lease and needs nothing from the log."""
         self._refused: Mapping[tuple[NodeName, int], int] = {}
         self._saved_to = float("inf")
         self._reported: set[tuple[NodeName, int]] = set()
@@ -98,6 +103,7 @@ class MembershipMachine(Renewals):
         """Record the Raft voter sets that this node has applied."""
         if voters != self._voters:
             self._voters, self._voters_since = voters, now
+            self._voter_ids = tuple(sorted(voters[0])) if len(voters) == 1 else ()
 
     def set_timing(self, timing: Timing, now: float) -> None:
         """Change the heartbeat interval and the timeouts."""
@@ -142,6 +148,8 @@ class MembershipMachine(Renewals):
         self._update_contact(now)
         heard = {name: self.peers.silence(name, now) for name in self._others}
         self._report_timeouts_on_time(heard.values(), now)
+        self.idle_voters = self._voter_ids if self.is_idle() else ()
+        self.idle_peers = tuple([e for e in self._others if self._says_idle(e, now)])
         refusals = [*self._refusals(self._full, now)]
         self._reported = {(each.node, each.index) for each in refusals}
         silent = None
@@ -259,18 +267,36 @@ class MembershipMachine(Renewals):
                 found[member.name] = peer.overdue
         return found
 
+    def confirming_idle(self, subject: NodeName, now: float) -> list[NodeName]:
+        """Return who has just heard from `subject` that it needs nothing from the log.
+
+        Other nodes are asked only if this one does not hear it.
+        """
+        if self._is_heard(subject, now):
+            return [self._identity.name] if self._says_idle(subject, now) else []
+        heard = (each for each in self._others if self._is_heard(each, now))
+        return [each for each in heard if subject in self.peers.get(each).idle_peers]
+
+    def _says_idle(self, name: NodeName, now: float) -> bool:
+        # With outdated voters, it would count the wrong majority for its lease.
+        voters = self.peers.get(name).idle_voters
+        return bool(voters) and voters == self._voter_ids and self._is_heard(name, now)
+
+    def _is_heard(self, name: NodeName, now: float) -> bool:
+        return now - self.peers.get(name).heard_at <= self.peers.gap
+
     def write_times(self, now: float) -> dict[NodeName, float]:
         """Return the log write times of this node and of the full members it hears."""
         found = {self._identity.name: self.write_time}
         for name in self._others:
-            if now - (peer := self.peers.get(name)).heard_at <= self.peers.gap:
-                found[name] = peer.write_time
+            if self._is_heard(name, now):
+                found[name] = self.peers.get(name).write_time
         return found
 
     def broken_links(self, now: float) -> frozenset[tuple[NodeName, NodeName]]:
-        """Return each other full member that we hear, with those that only it misses."""
+        """Return the pairs of peers that we hear, but the first misses the second."""
         loss = self.peers.gap
-        heard = [e for e in self._others if now - self.peers.get(e).heard_at <= loss]
+        heard = [e for e in self._others if self._is_heard(e, now)]
         return frozenset(
             (observer, subject)
             for observer in heard
@@ -325,7 +351,7 @@ class MembershipMachine(Renewals):
                 )
 
     def _measure_gap(self, renew: Renew, now: float) -> None:
-        """A gap that no profile survives is an outage, and no reason to change it."""
+        """Record a gap, unless it is an outage that no profile would survive."""
         peer = self.peers.get(renew.sender)
         gap = now - peer.heard_at - self._heartbeat
         if peer.newest[0] == renew.instance and gap <= SLOW.longest_gap:

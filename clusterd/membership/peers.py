@@ -54,6 +54,8 @@ class Peer:
     overdue: frozenset[Helper] = frozenset()
     stalled: tuple[NodeName, ...] = ()
     write_time: float = 0.0
+    idle_voters: tuple[int, ...] = ()
+    idle_peers: tuple[NodeName, ...] = ()
     stale_since: float | None = None
     """Since when every renewal of a remote member has reported a stale view."""
 
@@ -105,6 +107,7 @@ class Peers:
         peer.refusals = renew.refusals
         peer.stalled = renew.stalled
         peer.write_time = renew.write_time
+        peer.idle_voters, peer.idle_peers = renew.idle_voters, renew.idle_peers
         if renew.covers_remotes:
             refusals = {each.node: each for each in renew.refusals}
             report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)

@@ -51,6 +51,8 @@ class Renewals:
         self.saved: Saved | None = None
         self.lineage: Lineage | None = None
         self.write_time = 0.0
+        self.idle_voters: tuple[int, ...] = ()
+        self.idle_peers: tuple[NodeName, ...] = ()
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
         self.overdue: frozenset[Helper] = frozenset()
@@ -142,6 +144,8 @@ class Renewals:
             overdue=self.overdue,
             lineage=self.lineage,
             write_time=self.write_time,
+            idle_voters=self.idle_voters,
+            idle_peers=self.idle_peers,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

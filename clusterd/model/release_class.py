@@ -55,6 +55,14 @@ def configured_release(
     return explicit or declared
 
 
+def stops_only_processes(agent: AgentName) -> bool:
+    """Tell whether this agent's stop is known to leave nothing to do after a kill.
+
+    That holds only where the node's evidence is class `process`.
+    """
+    return agent.standard == "systemd" or agent.type == "pgsqlms"
+
+
 def _built_in(agent: AgentName) -> Release | None:
     if agent.standard == "ocf" and agent.type in _ADDRESS_AGENTS:
         return Release.KERNEL

@@ -186,6 +186,8 @@ class Dialer:
         # No error leaves this task: its traceback would keep the socket open.
         try:
             await self._run_stream()
+        except asyncio.CancelledError:
+            return
         except grpc.aio.AioRpcError as error:
             if is_removal(error):
                 self._local.on_removed(self._peer)

@@ -103,6 +103,9 @@ class HoldLease:
     A nonzero `asked` makes this a release query: the node starts nothing more in this
     session and wants confirmation that everything is released. `GuardReleased` echoes
     the value. It is a boot-time timestamp, so it is unique across daemon restarts.
+
+    With `freeze_until`, the end of the lease only freezes the resources, at most until
+    then. `resumes` marks the valid lease that follows `GuardFrozen`.
     """
 
     until: float
@@ -110,6 +113,8 @@ class HoldLease:
     exclusive: Mapping[InstanceName, str]
     asked: float = 0.0
     stops: Mapping[ResourceName, StopStep] = field(default_factory=dict)
+    freeze_until: float = 0.0
+    resumes: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -48,6 +48,7 @@ class Facts:
     write_times: dict[NodeName, float] = field(default_factory=dict)
     broken_links: frozenset[tuple[NodeName, NodeName]] = frozenset()
     """With `write_times`, as in `LocalView`."""
+    is_frozen: bool = False
     longest_gap: float = 0.0
     longest_write: float = 0.0
     """With `longest_gap`, as in `state.vitals.Conditions`."""
@@ -67,6 +68,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         remotes=frozenset(each.name for each in state.remotes),
         lease_valid=facts.lease_valid,
         is_releasing=facts.is_releasing,
+        is_frozen=facts.is_frozen,
         transition="recovering" if is_recovering else "",
         timing=settings.timing.name,
         reachable_within=settings.timing.loss,

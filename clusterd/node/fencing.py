@@ -317,7 +317,7 @@ class FencingDriver:
     def _is_spared(self, member: Member, context: Context) -> bool:
         """Return whether a lost node is back, or still has time to release by itself.
 
-        It gets that time once per session, so that a flapping node is fenced in the end.
+        It gets that time once per session, so a flapping node is fenced in the end.
         """
         if member.state is MemberState.LOST and _is_heard(member, context):
             session = (member.name, member.session)

@@ -99,6 +99,14 @@ class GuardReleased:
     asked: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GuardFrozen:
+    """The guard has frozen the resources of this session, or has thawed them again."""
+
+    session: int
+    is_frozen: bool = True
+
+
 @dataclass(frozen=True, slots=True)
 class GuardStalled:
     """The guard has not responded for a whole lease period."""
@@ -118,6 +126,7 @@ class GuardAttached:
     forfeited: int
     watchdog: float = 0.0
     watchdog_caveat: WatchdogCaveat | None = None
+    can_freeze: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -261,6 +270,7 @@ Input: TypeAlias = (
     | RunnerAttached
     | RunnerLost
     | GuardReleased
+    | GuardFrozen
     | GuardStalled
     | GuardAttached
     | FilesWritten

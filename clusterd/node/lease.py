@@ -6,16 +6,22 @@ from dataclasses import replace
 from clusterd.membership.renewals import Renewals
 from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, MemberState, machine_boot_id
-from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
+from clusterd.model.names import (
+    InstanceName,
+    NodeName,
+    ResourceName,
+    history_name,
+    instance_name,
+)
 from clusterd.model.protection import Protection
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.node.effects import HoldLease
-from clusterd.node.inputs import GuardAttached
+from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.lease import Voters, lease_base
-from clusterd.safety.timing import Timing
-from clusterd.state.held_resources import guard_rules
+from clusterd.safety.timing import FROZEN_MAX, Timing
+from clusterd.state.held_resources import guard_rules, unfreezable_resources
 from clusterd.state.replicated import Replicated
 
 
@@ -83,6 +89,10 @@ def _instances(
 
 
 _CLOSED = frozenset({MemberState.LOST, MemberState.OFFLINE})
+_FREEZE_REPORTED_WITHIN = 1.0
+"""Seconds after the lease after which a guard that has not frozen must be releasing."""
+_PERMISSION_MIN = 1.0
+"""The least seconds for which the permission to freeze is given."""
 
 
 class LeaseHolder:
@@ -94,6 +104,10 @@ class LeaseHolder:
     expiry may have missed a start that was still on its way to the runner.
 
     `until` is on the node's steady clock, and minus infinity while there is no lease.
+
+    When half of the lease has passed without a renewal, the guard gets the permission
+    to freeze the resources instead. The session outlives its lease only while that
+    permission is renewed; see docs/decisions/guard-freezes-processes.md.
     """
 
     def __init__(self, node: NodeName, timing: Timing, now: float) -> None:
@@ -123,18 +137,35 @@ class LeaseHolder:
         self._first_query_at = 0.0
         """When this session's first release query was sent; 0 if none was."""
         self._next_query_at = 0.0
+        self._can_freeze = False
+        self._is_freezable = False
+        self._freeze_until = 0.0
+        """The end of the guard's permission to freeze; 0 if it has none."""
+        self.is_frozen = False
+        """The guard has reported a freeze, and neither a thaw nor a release."""
 
     def is_over(self, now: float) -> bool:
         """Return whether the current session can never hold a resource again.
 
         This includes the exact moment of expiry, when the guard starts to release.
         """
-        has_ended = float("-inf") < self.until <= now
+        has_ended = float("-inf") < self.until <= now and not self._may_resume(now)
         return has_ended or 0 < self._session <= self.forfeited
+
+    def _may_resume(self, now: float) -> bool:
+        limit = FROZEN_MAX if self.is_frozen else _FREEZE_REPORTED_WITHIN
+        return self._is_freezable and now < min(self._freeze_until, self.until + limit)
+
+    @property
+    def paused(self) -> frozenset[ResourceName]:
+        """The resources whose monitors must wait: they are frozen, or may be soon."""
+        if not self._freeze_until and not self.is_frozen:
+            return frozenset()
+        return frozenset(history_name(e) for e in self._exclusive if self.is_leased(e))
 
     def is_valid(self, now: float) -> bool:
         """Return whether the lease is valid."""
-        return now < self.until
+        return now < self.until and not self.is_frozen
 
     def covers(self, sent_at: float) -> bool:
         """Return whether a renewal sent at that time could not extend the lease."""
@@ -159,12 +190,25 @@ class LeaseHolder:
         guard with fewer capabilities must not serve this session.
         """
         self.is_guarded = True
+        self._can_freeze = guard.can_freeze
+        self._seen = None
+        if self.is_frozen:  # Its report of the thaw may have been lost.
+            self.forfeit(self._session)
         self.forfeit(guard.forfeited)
         if own is not None and (
             own.has_filter > guard.has_filter
             or (own.watchdog and not 0 < guard.watchdog <= own.watchdog)
         ):
             self.forfeit(own.session)
+
+    def on_guard_frozen(self, report: GuardFrozen, now: float) -> None:
+        """Record a freeze or thaw. The guard's deadline is a little before ours."""
+        if report.session != self._session or self._session <= self.forfeited:
+            return
+        self.is_frozen = report.is_frozen
+        if report.is_frozen and self.until > float("-inf"):
+            self.until = min(self.until, now)
+            self._freeze_until = self._freeze_until or now + _PERMISSION_MIN / 2
 
     def allow_for_earlier_starts(self, until: float) -> None:
         """Set the latest deadline of a start that a previous daemon can have sent."""
@@ -184,43 +228,64 @@ class LeaseHolder:
     ) -> list[HoldLease]:
         """Extend the lease from the voters' acknowledgements.
 
-        An expired lease is never extended; the guard enforces the same rule.
+        An expired lease is extended only if the guard has frozen the resources; the
+        guard enforces the same rule.
         """
         self._refresh(state, renewals.boot)
         if renewals.session != self._session:
             self._session = renewals.session
-            self.until = float("-inf")
+            self._drop_lease()
             self._sent_exclusive = {}
             self._first_query_at = self._next_query_at = 0.0
-        if float("-inf") < self.until <= now or self._is_closed(state):
+        if self.is_over(now) or self._is_closed(state):
             self.forfeit(self._session)
         if self._session <= self.forfeited or not self.is_guarded:
-            self.until = float("-inf")
+            self._drop_lease()
             return self._release_session(state, renewals.boot, now)
         ids = self._ids
         acked = {ids[n]: at for n, at in renewals.acked.items() if n in ids}
         base = lease_base(voters, acked)
-        if base is None:
+        if base is None and self.until == float("-inf"):
             return []
-        until = base + self.length
+        until = self.until if base is None else max(self.until, base + self.length)
+        resumes = False
+        if float("-inf") < self.until <= now:
+            resumes = self.is_frozen and until > now + self.length / 2
+            until = until if resumes else self.until
         exclusive = self._exclusive
         if self._boot and not self._is_boot_known:
             # The reboot stopped these and none can start yet. If the guard knew of
             # them, it would needlessly reset the machine when the session ends.
             exclusive = {n: r for n, r in exclusive.items() if r != GuardRule.FENCE}
+        freeze_until = self._permission(until, now)
         is_same = exclusive == self._sent_exclusive and self._stops is self._sent_stops
-        if until <= self.until and is_same:
+        if (until, freeze_until) == (self.until, self._freeze_until) and is_same:
             return []
-        self.until = max(until, self.until)
+        self.until, self._freeze_until = until, freeze_until
         self._sent_exclusive, self._sent_stops = exclusive, self._stops
         return [
             HoldLease(
-                until=self.until,
+                until=until,
                 session=self._session,
                 exclusive=exclusive,
                 stops=self._stops,
+                freeze_until=freeze_until,
+                resumes=resumes,
             )
         ]
+
+    def _permission(self, until: float, now: float) -> float:
+        """Return until when the guard may keep the resources frozen; 0 if not."""
+        is_first = self.until == float("-inf")
+        if is_first or not self._is_freezable or until - now > self.length / 2:
+            return 0.0
+        ahead = max(self.length, _PERMISSION_MIN)
+        if self._freeze_until - now > 0.75 * ahead:
+            return self._freeze_until
+        return now + ahead
+
+    def _drop_lease(self) -> None:
+        self.until, self._freeze_until, self.is_frozen = float("-inf"), 0.0, False
 
     @property
     def is_releasing(self) -> bool:
@@ -302,5 +367,10 @@ class LeaseHolder:
         ):
             self._own = own
             self._exclusive = exclusive_on(state, self._node)
+            self._is_freezable = (
+                self._can_freeze
+                and not state.is_remote(self._node)
+                and not unfreezable_resources(state, self._node)
+            )
             if (stops := stops_on(state, self._node)) != self._stops:
                 self._stops = stops

@@ -62,6 +62,7 @@ from clusterd.node.inputs import (
     FilesWritten,
     GateCalled,
     GuardAttached,
+    GuardFrozen,
     GuardReleased,
     GuardStalled,
     Input,
@@ -194,6 +195,7 @@ class NodeMachine:
             self._proposer.submit_result,
             now,
         )
+        self._membership.is_idle = lambda: self._host.needs_no_log
         self._relay = Relay(
             f"{settings.name}/{settings.instance}",
             self._proposer,
@@ -282,6 +284,7 @@ class NodeMachine:
             settled=self._coordinator.is_settled,
             lease_valid=self._host.lease.is_valid(now),
             is_releasing=self._host.lease.is_releasing,
+            is_frozen=self._host.lease.is_frozen,
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),
             term=self._driver.term,
@@ -452,7 +455,7 @@ class NodeMachine:
             case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():
                 self._balancers.handle(event, self._now)
                 return self._run_balancers()
-            case GuardAttached() | GuardStalled() | GuardReleased():
+            case GuardAttached() | GuardStalled() | GuardReleased() | GuardFrozen():
                 self._host.on_guard(event)
                 return self._renew_lease()
             case Planned(correlation_id=correlation_id, transition=transition):

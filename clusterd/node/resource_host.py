@@ -14,6 +14,7 @@ from clusterd.executor.inputs import (
     AgentExited,
     Begin,
     Noticed,
+    Pause,
     RunnerAttached,
     RunnerLost,
     Wake,
@@ -25,7 +26,7 @@ from clusterd.model.backoff import configured_on_fail
 from clusterd.model.exclusive import release_of, release_setting
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState
-from clusterd.model.names import history_name
+from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import NOTICED, OperationResult
 from clusterd.model.status import Operation
@@ -35,6 +36,7 @@ from clusterd.node.helper_watch import REPORT_AFTER, RUNNER_OUTAGE_MAX, RunnerWa
 from clusterd.node.inputs import (
     FilesWritten,
     GuardAttached,
+    GuardFrozen,
     GuardReleased,
     GuardStalled,
     SecretsInstalled,
@@ -49,7 +51,7 @@ from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 
 RunnerInput: TypeAlias = AgentExited | Noticed | RunnerAttached | RunnerLost
-GuardInput: TypeAlias = GuardAttached | GuardStalled | GuardReleased
+GuardInput: TypeAlias = GuardAttached | GuardStalled | GuardReleased | GuardFrozen
 ResultSink: TypeAlias = Callable[[OperationResult, float, int], None]
 """Takes a result, the current time and the number of agents that are still running."""
 
@@ -78,6 +80,8 @@ class ResourceHost:
         self._files = FileGate()
         self._secrets = SecretGate()
         self.lease = LeaseHolder(settings.name, settings.timing, now)
+        self._paused: frozenset[ResourceName] = frozenset()
+        self._frozen_at: float | None = None
         self._executor_at: float | None = None
         self._runner = RunnerWatch(now)
         self._guard_overdue_at = inf if settings.is_witness else now + REPORT_AFTER
@@ -128,6 +132,8 @@ class ResourceHost:
                 self.forfeit_session()
             case GuardReleased(session=session, asked=asked):
                 self.lease.on_guard_released(session, asked)
+            case GuardFrozen():
+                self.lease.on_guard_frozen(event, self._now)
 
     def on_stored(self, event: FilesWritten | SecretsInstalled) -> None:
         """Record which managed files or secrets the daemon has stored."""
@@ -146,7 +152,28 @@ class ResourceHost:
         holds = self.lease.renew(self._renewals, voters, self._state(), self._now)
         self._renewals.forfeited = self.lease.forfeited
         self._renewals.released = self.lease.released
-        return [*notes, *holds]
+        effects: list[Effect] = [*notes, *holds, *self._log_freeze()]
+        if (paused := self.lease.paused) != self._paused:
+            self._paused = paused
+            effects += self.feed_executor(Pause(resources=paused))
+        return effects
+
+    def _log_freeze(self) -> list[Effect]:
+        if self.lease.is_frozen == (self._frozen_at is not None):
+            return []
+        if self._frozen_at is None:
+            self._frozen_at, name = self._now, "lease-frozen"
+            text = (
+                "this node's lease has ended; its addresses are removed and its"
+                " processes frozen until a majority responds"
+            )
+        else:
+            lasted, self._frozen_at = self._now - self._frozen_at, None
+            name, text = "lease-resumed", f"resources thawed after {lasted:.1f} s"
+            if self.lease.is_over(self._now):
+                name = "lease-ended"
+                text = f"stopping the resources that were frozen for {lasted:.1f} s"
+        return [LogNote(note=Note(name=name, level=Level.WARNING, text=text))]
 
     def _check_helpers(self) -> list[Effect]:
         """Report overdue helpers; give up the session if nothing can be executed.
@@ -168,6 +195,17 @@ class ResourceHost:
         report(Helper.RUNNER, is_overdue=runner.is_overdue(now))
         report(Helper.GUARD, is_overdue=now >= self._guard_overdue_at)
         return notes
+
+    @property
+    def needs_no_log(self) -> bool:
+        """Whether the lease is valid, and there is nothing to execute or to report."""
+        histories = self._state().status.histories_on(self._name)
+        return (
+            self.lease.may_start(self._now)
+            and self._is_runner_admitted()
+            and not self._executor.has_unrecorded_results
+            and not any(each.pending for each in histories)
+        )
 
     def _delays_others(self) -> bool:
         """Tell whether operations are pending here, and another node is online."""

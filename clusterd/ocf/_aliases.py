@@ -154,7 +154,7 @@ ALIASES: dict[str, tuple[str, dict[str, str]]] = {
         {"in_its_namespace": "in_network_namespace"},
     ),
     "neighbours": (
-        "clusterd.builtin_agents.vip.neighbours",
+        "clusterd.netlink.neighbours",
         {
             "voice": "open_neighbour_socket",
             "holder_in": "parse_arp_claim",

@@ -110,6 +110,8 @@ REMOTE = Timing(name="remote", heartbeat=4.0, loss=12.0, lease=18.0)
 
 PROFILES = {each.name: each for each in (ULTRAFAST, FASTEST, FAST, DEFAULT, SLOW)}
 DRIFT_MAX = 0.2
+FROZEN_MAX = 30.0
+"""Seconds after the end of a lease for which its resources may stay frozen."""
 MIN_ADDRESS_LIFETIME = 1.0
 """The kernel counts the lifetime of an address in whole seconds."""
 

@@ -14,6 +14,7 @@ from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
+from clusterd.model.release_class import stops_only_processes
 from clusterd.model.remote_placement import resources_on
 from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory
@@ -173,4 +174,32 @@ def has_fence_device(state: Replicated, node: NodeName) -> bool:
     configuration = state.configuration
     return configuration.has_fencing and any(
         may_target(each.params, node) for each in configuration.fence_devices()
+    )
+
+
+def unfreezable_resources(state: Replicated, node: NodeName) -> list[ResourceName]:
+    """Return the resources that `node` must stop as soon as its lease ends.
+
+    See docs/decisions/guard-freezes-processes.md.
+    """
+    return [
+        name
+        for name, rule in guard_rules(state, node).items()
+        if rule is not GuardRule.SUSPENDED
+        and not _may_be_frozen(state, name, rule, state.status.of(node, name))
+    ]
+
+
+def _may_be_frozen(
+    state: Replicated, name: ResourceName, rule: GuardRule, history: NodeHistory | None
+) -> bool:
+    if history is None or history.protection is None or history.pending:
+        return False
+    record, primitive = history.protection, state.configuration.primitive(name)
+    if primitive is None or record.evidence is not record.release:
+        return False
+    is_declared = record.configured is Release.PROCESS
+    return rule is GuardRule.KERNEL or (
+        rule is GuardRule.PROCESS
+        and (is_declared or stops_only_processes(primitive.agent))
     )

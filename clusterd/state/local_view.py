@@ -145,6 +145,8 @@ class LocalView:
     lease_valid: bool = False
     is_releasing: bool = False
     """The lease has ended, and the exclusive resources are still being stopped."""
+    is_frozen: bool = False
+    """The lease has ended, and the resources are frozen until a majority responds."""
     unreleased: tuple[str, ...] = ()
     """Resources that the guard failed to stop after the lease ended."""
     enforcement: str = ""

@@ -214,7 +214,9 @@ def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
         for peer, error in each.links.items():
             if error:
                 text = f"{each.node} cannot reach {peer}: {error}"
-                hint = "open TCP ports 7447 and 7448 and UDP port 7447 between all nodes"
+                hint = (
+                    "open TCP ports 7447 and 7448 and UDP port 7447 between all nodes"
+                )
                 if peer in gone:
                     hint = f"clusterctl node show {peer}"
                 elif peer not in reached:

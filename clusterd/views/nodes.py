@@ -65,7 +65,9 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
     for pair in sorted({tuple(sorted(each)) for each in local.broken_links}):
         text = f"the link between {' and '.join(pair)} is down"
         hint = f"on {pair[0]}: clusterctl node link list"
-        yield problem("link-impaired", "warning", f"link {'-'.join(pair)}", text, "", hint)
+        yield problem(
+            "link-impaired", "warning", f"link {'-'.join(pair)}", text, "", hint
+        )
 
 
 def _document(found: _NodeProblem) -> ProblemDocument:
@@ -132,7 +134,7 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
 
 def _stalled(member: Member) -> _NodeProblem:
     name, is_online = member.name, member.state is MemberState.ONLINE
-    word = "about to be declared lost" if is_online else member.state.value
+    word = "unable to run operations" if is_online else member.state.value
     lacks = "no current view" if member.is_remote else "no Raft log"
     return _NodeProblem(
         member=member,

@@ -175,14 +175,16 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
 
 def _stalled(local: LocalView) -> ProblemDocument:
     lacks = "no current view" if local.is_remote else "no Raft log"
-    text = f"this node ({local.node}) gets {lacks}, so it cannot stay online"
+    text = f"this node ({local.node}) gets {lacks}, so it can run no operation"
     cause = "its heartbeats reach the other nodes, but replication has stalled"
     hint = stall_hint(local.node)
     return problem("node-stalled", "error", f"node {local.node}", text, cause, hint)
 
 
 def _lease_ended(state: Replicated, local: LocalView) -> str:
-    if local.is_releasing:
+    if local.is_frozen:
+        done = "the node has frozen the resources that must not run twice"
+    elif local.is_releasing:
         done = "the node is stopping the resources that must not run twice"
     elif local.unreleased:
         done = "the node could not stop all resources that must not run twice"

@@ -41,6 +41,8 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         overdue=sorted(each.value for each in renew.overdue),
         lineage=lineage_to_wire(renew.lineage),
         write_time=renew.write_time,
+        idle_voters=renew.idle_voters,
+        idle_peers=renew.idle_peers,
     )
 
 
@@ -69,6 +71,8 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         overdue=_helpers_from_wire(wire.overdue),
         lineage=lineage_from_wire(wire),
         write_time=wire.write_time,
+        idle_voters=tuple(wire.idle_voters),
+        idle_peers=tuple(map(NodeName, wire.idle_peers)),
     )
 
 

@@ -156,8 +156,8 @@ async def meshed(*endpoints: Endpoint) -> AsyncIterator[None]:
 class CuttableProxy:
     """A TCP proxy to one port that can silently drop all traffic."""
 
-    def __init__(self, target: int) -> None:
-        self._target = target
+    def __init__(self, target: int, delay: float = 0.0) -> None:
+        self._target, self._delay = target, delay
         self._is_cut = False
         self._flows: set[asyncio.Task[None]] = set()
         self._server: asyncio.Server | None = None
@@ -208,6 +208,7 @@ class CuttableProxy:
             while data := await reader.read(65536):
                 if self._is_cut:
                     await asyncio.Event().wait()
+                await asyncio.sleep(self._delay)
                 writer.write(data)
                 await writer.drain()
         except ConnectionError:

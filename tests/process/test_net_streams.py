@@ -2,6 +2,8 @@
 
 import asyncio
 import itertools
+import re
+import subprocess
 
 import pytest
 
@@ -398,5 +400,60 @@ def test_traffic_fails_over_when_one_of_two_links_is_cut() -> None:
         assert [each.is_connected for each in links] == [False, True]
         assert links[1].loss < 0.5
         assert "nothing received" in links[0].last_error
+
+    run(scenario)
+
+
+def test_connections_are_marked_and_use_small_segments() -> None:
+    async def scenario() -> None:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with meshed(one, two):
+            port = one.network.port
+            ports = f"sport = :{port} or dport = :{port}"
+            listing = await asyncio.to_thread(
+                subprocess.check_output, ["ss", "-Htni", "--tos", ports], text=True
+            )
+        assert set(re.findall(r"\btos:(\w+)", listing)) == {"0xc0"}
+        sizes = [int(each) for each in re.findall(r"\bmss:(\d+)", listing)]
+        assert sizes
+        assert max(sizes) <= 1220
+
+    run(scenario)
+
+
+def test_datagrams_carry_heartbeats_while_the_streams_are_silent() -> None:
+    async def scenario() -> None:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with meshed(one, two):
+            for each in (one, two):  # The streams end, and the tickets stay.
+                (server,) = each.network._servers.values()
+                await server.stop(0.0)
+            await asyncio.sleep(0.5)
+
+            one.network.send_link(N2, renew(N1, 5))
+            await two.until(lambda: (N1, renew(N1, 5)) in two.links)
+            two.network.send_link(N1, ack(N2, 5))
+            await one.until(lambda: (N2, ack(N2, 5)) in one.links)
+
+            assert not one.is_connected(N2)
+
+    run(scenario)
+
+
+def test_slow_handshakes_in_both_directions_are_not_cancelled() -> None:
+    async def scenario() -> None:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with (
+            running(one, two),
+            CuttableProxy(one.network.port, delay=0.1) as to_one,
+            CuttableProxy(two.network.port, delay=0.1) as to_two,
+        ):
+            one.network.set_peers({N2: to_two.address})
+            two.network.set_peers({N1: to_one.address})
+            async with asyncio.timeout(TIMEOUT):
+                while not (one.is_connected(N2) and two.is_connected(N1)):
+                    one.network._skip_backoff(N2)  # As if the peer kept connecting.
+                    two.network._skip_backoff(N1)
+                    await asyncio.sleep(0.05)
 
     run(scenario)

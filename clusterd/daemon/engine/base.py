@@ -41,6 +41,7 @@ from clusterd.node.effects import Effect, HoldLease, LogNote, Respond, SetTimeou
 from clusterd.node.inputs import (
     ClientRequest,
     GuardAttached,
+    GuardFrozen,
     GuardReleased,
     GuardStalled,
     Input,
@@ -103,6 +104,9 @@ class BaseEngine(ABC, Generic[M_co]):
             stall_timeout=timing.lease,
             arguments=guard_arguments(paths, timing),
             logged_watchdog=self._logged_watchdog,
+            on_frozen=lambda session, is_frozen: self._feed(
+                GuardFrozen(session=session, is_frozen=is_frozen)
+            ),
         )
         self._lease = LeaseRelay(self._send_lease, self.release_exclusive)
         self.helpers = HelperReloader(
@@ -322,7 +326,12 @@ class BaseEngine(ABC, Generic[M_co]):
 
     def _send_lease(self, lease: HoldLease) -> None:
         self._guard.send_lease(
-            lease.until, lease.session, lease.exclusive, lease.asked, lease.stops
+            lease.until,
+            lease.session,
+            lease.exclusive,
+            lease.asked,
+            lease.stops,
+            freeze_until=lease.freeze_until,
         )
 
     def _on_removed(self, reporter: NodeName) -> None:
@@ -351,6 +360,7 @@ class BaseEngine(ABC, Generic[M_co]):
             forfeited=forfeited,
             watchdog=watchdog,
             watchdog_caveat=caveat,
+            can_freeze=self._guard.can_freeze,
         )
         self.runtime.feed(guard)
 

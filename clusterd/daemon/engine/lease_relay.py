@@ -21,7 +21,8 @@ EXTEND_ABOVE = 0.02
 class LeaseRelay:
     """Converts the lease from steady time to boot time for `send`.
 
-    `on_missed` is called if the guard's deadline has passed before the real one.
+    `on_missed` is called if the guard's deadline has passed before the real one, unless
+    the guard may have frozen the resources.
     """
 
     def __init__(
@@ -36,25 +37,31 @@ class LeaseRelay:
         self._session = 0
         self._until = -inf
         """The guard's deadline, in boot time."""
+        self._freeze_until = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
     def hold(self, lease: HoldLease) -> None:
         """Send a lease, and extend it until the next one or `stop`."""
         self.stop()
         clocks = self._clocks
-        if lease.session != self._session:
+        if lease.session != self._session or lease.resumes:
             self._session, self._until = lease.session, -inf
         until, left = clocks.boot_deadline(lease.until), lease.until - clocks.steady()
-        # The guard has begun to release, so nothing may start in this session.
+        # The guard has begun to freeze or release, so nothing may start for now.
         is_missed = left > 0 and -inf < self._until <= clocks.boot()
+        is_freezing = is_missed and clocks.boot() < self._freeze_until
         if not is_missed:
             self._until = max(until, self._until) if left > 0 else until
-        self._send(replace(lease, until=self._until))
-        if is_missed:
+        if not is_freezing:
+            wanted = lease.freeze_until
+            self._freeze_until = clocks.boot_deadline(wanted) if wanted else 0.0
+        self._send(replace(lease, until=self._until, freeze_until=self._freeze_until))
+        if is_missed and not is_freezing:
             self._on_missed()
         elif left > EXTEND_ABOVE:
             loop = asyncio.get_running_loop()
-            self._timer = loop.call_later(left / 2, self.hold, lease)
+            again = replace(lease, resumes=False)
+            self._timer = loop.call_later(left / 2, self.hold, again)
 
     def stop(self) -> None:
         """Extend the lease no further."""

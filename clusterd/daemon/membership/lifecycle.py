@@ -76,7 +76,7 @@ class Lifecycle:
         *,
         is_realtime: bool,
     ) -> None:
-        """The shortest timing profile is refused without `is_realtime` priority."""
+        """Without `is_realtime` priority, the shortest timing profile is refused."""
         self._paths = paths
         self._log = log
         self._on_stop = on_stop

@@ -35,6 +35,7 @@ from clusterd.node.inputs import (
     ClientRequest,
     FilesWritten,
     GuardAttached,
+    GuardFrozen,
     GuardReleased,
     GuardStalled,
     Input,
@@ -181,7 +182,7 @@ class RemoteMachine:
                 return []
             case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
                 return self._host.on_runner(event)
-            case GuardAttached() | GuardStalled() | GuardReleased():
+            case GuardAttached() | GuardStalled() | GuardReleased() | GuardFrozen():
                 self._host.on_guard(event)
                 return self._renew_lease()
             case FilesWritten() | SecretsInstalled():

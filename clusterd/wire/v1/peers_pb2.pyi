@@ -66,7 +66,7 @@ class Pong(_message.Message):
     def __init__(self, stamp: _Optional[float] = ...) -> None: ...
 
 class Renew(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time", "idle_voters", "idle_peers")
     class HeardEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -96,6 +96,8 @@ class Renew(_message.Message):
     WATCHDOG_CAVEAT_FIELD_NUMBER: _ClassVar[int]
     LINEAGE_FIELD_NUMBER: _ClassVar[int]
     WRITE_TIME_FIELD_NUMBER: _ClassVar[int]
+    IDLE_VOTERS_FIELD_NUMBER: _ClassVar[int]
+    IDLE_PEERS_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -118,7 +120,9 @@ class Renew(_message.Message):
     watchdog_caveat: str
     lineage: Lineage
     write_time: float
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ...) -> None: ...
+    idle_voters: _containers.RepeatedScalarFieldContainer[int]
+    idle_peers: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ..., idle_voters: _Optional[_Iterable[int]] = ..., idle_peers: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Lineage(_message.Message):
     __slots__ = ("takeovers", "leader_term")

@@ -4,7 +4,7 @@ import struct
 
 import pytest
 
-from clusterd.builtin_agents.vip.neighbours import format_mac, parse_arp_claim
+from clusterd.netlink.neighbours import format_mac, parse_arp_claim
 
 MAC = bytes.fromhex("02005e100001")
 VIP, OTHER, NOBODY = b"\xc0\x00\x02\x0a", b"\xc0\x00\x02\x02", b"\0\0\0\0"

@@ -30,7 +30,7 @@ from tests.unit.state.log import (
     joined,
 )
 
-LONG = FAST.loss + 0.1
+LONG = FAST.lease + 0.1
 
 
 def commands_due(scene: Scene) -> list[Command]:
@@ -55,7 +55,7 @@ def test_member_silent_towards_a_majority_is_evicted() -> None:
 
     assert isinstance(command, Evict)
     assert (command.node, command.session) == (N2, 1)
-    assert command.reason == "heartbeat timeout after 0.7 s of silence"
+    assert command.reason == "heartbeat timeout after 1.1 s of silence"
 
 
 def test_member_silent_only_towards_the_coordinator_is_not_evicted() -> None:

@@ -40,6 +40,8 @@ class FakeKernel:
     records: dict[str, int] = field(default_factory=dict)
     """Stop records, by resource."""
     teardown: Mapping[str, object] | None = None
+    frozen: set[str] = field(default_factory=set)
+    can_freeze: bool = True
 
     def clock(self) -> float:
         """Return the simulated time."""
@@ -115,6 +117,15 @@ class FakeKernel:
         doomed = tuple(instances)
         self.log += [f"kill {each}" for each in doomed]
         return tuple(each for each in doomed if each in self.unkillable)
+
+    def freeze(self, instances, has_time):
+        if not self.can_freeze or not has_time():
+            raise OSError("a process is outside its cgroup")
+        self.frozen.update(instances)
+
+    def thaw(self, addresses):
+        self.frozen.clear()
+        self.log += [f"announce {each.ip}" for each in addresses]
 
     def unstopped(self, resources):
         return {each: self.records[each] for each in resources if each in self.records}

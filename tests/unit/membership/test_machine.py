@@ -10,9 +10,10 @@ from clusterd.membership.machine import MembershipMachine, Outgoing
 from clusterd.membership.renewals import Identity
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
+from clusterd.safety.timing import FAST
 
 N1, N2, N3 = NodeName("n1"), NodeName("n2"), NodeName("n3")
-BEAT, LOSS = 0.1, 0.6
+BEAT, LOSS = FAST.heartbeat, FAST.loss
 
 
 def a_member(
@@ -31,8 +32,9 @@ def a_member(
 def a_machine(members: Iterable[Member] = (), boot: str = "b1") -> MembershipMachine:
     """Return n1's machine, begun at 0."""
     identity = Identity(name=N1, raft_id=1, instance="i1", version="1")
-    machine = MembershipMachine(identity, BEAT, LOSS, 0.0)
+    machine = MembershipMachine(identity, FAST, 0.0)
     machine.set_members(tuple(members) or (a_member(N1), a_member(N2), a_member(N3)))
+    machine.set_voters((frozenset({1, 2, 3}),), 0.0)
     machine.boot = boot
     return machine
 
@@ -122,7 +124,7 @@ def test_message_with_a_false_sender_is_ignored() -> None:
     machine = a_machine()
 
     assert machine.receive(N3, a_renewal(sender=N2), 1.0) == []
-    assert machine.silence(N2, 1.0) == {N1: 1.0}
+    assert machine.peers.ages([N2], 1.0) == {N2: 1.0}
 
 
 def test_acknowledgement_counts_from_the_send_time() -> None:
@@ -182,16 +184,31 @@ def test_reported_silence_is_not_aged() -> None:
     machine = a_machine()
     machine.receive(N3, a_renewal(sender=N3, heard={N2: 0.2}), 1.0)
 
-    silence = machine.silence(N2, 1.5)
+    assert machine.silence(N2, 1.5)[N3] == 0.2
 
-    assert silence == {N1: 1.5, N3: 0.2}
+
+def test_silence_counts_only_while_a_majority_is_heard() -> None:
+    machine = a_machine()
+    machine.receive(N2, a_renewal(), 1.0)
+    for step in range(11):
+        machine.receive(N3, a_renewal(sender=N3), 20.0 + step * BEAT)
+
+    assert machine.silence(N2, 21.0)[N1] == pytest.approx(3 * BEAT + 1.0)
+
+
+def test_overtaken_renewal_is_acknowledged_but_changes_no_status() -> None:
+    machine = a_machine()
+    machine.receive(N2, a_renewal(sequence=2, forfeited=1), 1.0)
+
+    assert answers(machine.receive(N2, a_renewal(sequence=1), 1.1)) == [True]
+    assert machine.peers.get(N2).forfeited == 1
 
 
 def test_report_of_a_silent_observer_is_ignored() -> None:
     machine = a_machine()
     machine.receive(N3, a_renewal(sender=N3, heard={N2: 0.2}), 1.0)
 
-    assert machine.silence(N2, 1.0 + LOSS + 0.1) == {N1: 1.0 + LOSS + 0.1}
+    assert machine.silence(N2, 1.0 + LOSS + 0.1).keys() == {N1}
 
 
 def test_last_acks_come_from_refusing_voters() -> None:
@@ -228,7 +245,7 @@ def test_refusal_for_an_earlier_eviction_is_ignored() -> None:
 
 def test_restarted_voter_reports_its_start_as_last_ack() -> None:
     identity = Identity(name=N1, raft_id=1, instance="i2", version="1")
-    machine = MembershipMachine(identity, BEAT, LOSS, 40.0)
+    machine = MembershipMachine(identity, FAST, 40.0)
     lost = a_member(N2, state=MemberState.LOST)
     machine.set_members((a_member(N1), lost))
 
@@ -253,7 +270,7 @@ def test_renewal_carries_refusals_and_their_age() -> None:
 
     assert isinstance(message, Renew)
     assert message.refusals == (Refusal(node=N2, session=1, index=7, ack_age=0.5),)
-    assert message.heard[N2] == 0.5
+    assert message.heard[N2] == pytest.approx(3 * BEAT)
 
 
 def test_replaced_machine_is_ignored_under_its_old_name() -> None:

@@ -48,4 +48,6 @@ def test_no_renewal_is_later_than_one_interval_when_a_node_fails(victim):
 
     interval = world.machine(N3).settings.timing.heartbeat
     gaps = [later - earlier for earlier, later in pairwise(sorted(renewals[N3]))]
-    assert interval / 2 <= min(gaps) <= max(gaps) <= interval + 1e-4
+    assert max(gaps) <= interval + 1e-4
+    # Those that report the timeout and the refusal are sent at once.
+    assert sum(each < interval / 2 for each in gaps) <= 2

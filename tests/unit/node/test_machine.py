@@ -108,7 +108,7 @@ def test_guard_knows_exclusive_resource_before_its_start() -> None:
     assert lease.until > world.now
 
 
-def test_silent_node_is_lost_at_the_loss_timeout() -> None:
+def test_silent_node_is_lost_at_the_end_of_its_lease() -> None:
     world = three()
     leader = world.leader()
     silent = _another(world, leader)
@@ -120,8 +120,8 @@ def test_silent_node_is_lost_at_the_loss_timeout() -> None:
     )
 
     # The last renewal came at most a heartbeat before the cut.
-    assert lost_at >= cut_at + FAST.loss - FAST.heartbeat
-    assert lost_at <= cut_at + FAST.loss + 2 * FAST.heartbeat
+    assert lost_at >= cut_at + FAST.lease - FAST.heartbeat
+    assert lost_at <= cut_at + FAST.lease + 0.01
 
 
 def test_short_partition_keeps_session_and_lease() -> None:

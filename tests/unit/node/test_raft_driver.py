@@ -363,10 +363,22 @@ def test_oldest_pending_write_is_timed() -> None:
     for correlation_id in (1, 2, 3):
         watch.begin(correlation_id, 10.0 + correlation_id)
 
-    watch.end(2)
+    watch.end(2, 13.0)
 
     assert not watch.is_stuck(14.0)
     assert watch.poll_slow_write(15.0) == 2.0
+
+
+def test_write_time_ignores_one_stall_that_has_ended() -> None:
+    watch, times = WriteTimer(loss=2.0), []
+    for number, duration in enumerate((0.01, 5.0, 3.0), start=1):
+        watch.begin(number, 10.0 * number)
+        watch.end(number, 10.0 * number + duration)
+        times.append(round(watch.write_time(10.0 * number + 6.0), 2))
+
+    assert times == [0.0, 0.01, 3.0]
+    assert (watch.write_time(100.0), watch.longest.value(100.0)) == (0.0, 5.0)
+    assert watch.longest.value(9 * 86_400.0) == 0.0
 
 
 def test_successive_slow_writes_are_rate_limited() -> None:
@@ -375,7 +387,7 @@ def test_successive_slow_writes_are_rate_limited() -> None:
     for correlation_id in range(1, 31):
         watch.begin(correlation_id, 2.0 * correlation_id)
         told.append(watch.poll_slow_write(2.0 * correlation_id + 1.5) is not None)
-        watch.end(correlation_id)
+        watch.end(correlation_id, 2.0 * correlation_id + 1.5)
 
     assert sum(told) == 60 / (SLOW_WRITE_REPORT_INTERVAL * 2.0)
 

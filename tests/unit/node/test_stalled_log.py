@@ -17,7 +17,16 @@ from clusterd.safety.timing import FAST, REMOTE
 from clusterd.state.command import IssueToken, StartMove
 from clusterd.state.documents import ProblemDocument, StatusDocument
 from clusterd.views.status import status_document
-from tests.unit.node.harness import N1, N2, N3, VIP, WALL, World, three_with_vip
+from tests.unit.node.harness import (
+    N1,
+    N2,
+    N3,
+    VIP,
+    WALL,
+    World,
+    one_vip,
+    three_with_vip,
+)
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
 
 BOUND = FAST.stall_timeout + FAST.loss
@@ -59,6 +68,13 @@ def _write(world: World) -> None:
     world.request(N1, IssueToken(digest=f"{world.now}", expires_wall=2 * WALL))
 
 
+def _need_an_operation(world: World) -> None:
+    """Add a resource, which must be probed on every node."""
+    plain = one_vip()
+    other = replace(plain.resources[0], name="other", params={"ip": "203.0.113.11"})
+    world.configure(N1, replace(plain, resources=(*plain.resources, other)))
+
+
 def _problems(world: World, node: NodeName) -> list[ProblemDocument]:
     return _status(world, node)["problems"]
 
@@ -72,15 +88,19 @@ def _status(world: World, node: NodeName) -> StatusDocument:
 
 
 @pytest.mark.parametrize("passes", [_no_inbound, _no_outbound, _only_small])
-def test_member_without_log_is_evicted_and_stays_out_until_it_gets_it(
+def test_member_without_log_is_evicted_for_an_operation_until_it_gets_the_log(
     passes: Filter,
 ) -> None:
     world = _on_n3()
     session = _member(world).session
 
     world.passes = passes
-    if passes is _only_small:
-        _write(world)
+    _write(world)
+    world.run(3 * BOUND)
+    assert (world.holders(), _member(world).state) == ([N3], MemberState.ONLINE)
+    assert _problems(world, N1)[0]["text"] == "node n3 is unable to run operations"
+
+    _need_an_operation(world)
     world.until(lambda: _member(world).state is not MemberState.ONLINE, BOUND)
     world.until(lambda: world.holders() in ([N1], [N2]), 3.0)
     world.run(3 * BOUND)
@@ -105,13 +125,41 @@ def test_member_without_log_is_evicted_and_stays_out_until_it_gets_it(
     assert [_problems(world, each) for each in (N1, N2, N3)] == [[], [], []]
 
 
-def test_member_whose_disk_hangs_is_evicted() -> None:
+def test_member_whose_disk_hangs_is_reported_and_evicted_only_for_a_failure() -> None:
     world = _on_n3()
 
     world.computers[N3].is_disk_stuck = True
     _write(world)
+    world.run(3 * BOUND)
+    assert world.holders() == [N3]
+    for node in (N1, N2, N3):
+        (slow,) = (e for e in _problems(world, node) if e["kind"] == "disk-slow")
+        assert slow["nodes"] == [N3]
 
-    world.until(lambda: world.holders() in ([N1], [N2]), BOUND + 3.0)
+    world.computers[N3].active.clear()
+    world.until(lambda: world.holders() in ([N1], [N2]), BOUND + 13.0)
+
+
+def test_member_that_only_a_witness_hears_is_evicted_only_for_a_failure() -> None:
+    world = World()
+    world.bootstrap(N1)
+    world.run(2.0)
+    world.join(N2, through=N1, is_witness=True)
+    world.join(N3, through=N1)
+    world.run(2.0)
+    world.configure(N1, one_vip())
+    world.settle()
+    world.request(N1, StartMove(move=Move(resource=VIP, node=N3, source=None)))
+    world.run(2.0)
+
+    world.passes = lambda sender, to, _: {sender, to} != {N1, N3}
+    world.run(3 * BOUND)
+    assert world.holders() == [N3]
+    texts = [each["text"] for each in _problems(world, N2)]
+    assert "the link between n1 and n3 is down" in texts
+
+    world.computers[N3].active.clear()
+    world.until(lambda: world.holders() == [N1], BOUND + 13.0)
 
 
 def test_new_leader_does_not_readmit_a_member_without_log() -> None:
@@ -119,7 +167,7 @@ def test_new_leader_does_not_readmit_a_member_without_log() -> None:
     world.join(NodeName("n4"), through=N1)
     world.run(2.0)
     world.passes = _only_small
-    _write(world)
+    _need_an_operation(world)
     world.run(BOUND + 3.0)
     term = world.state(N2).term
 

@@ -1,0 +1,146 @@
+"""Gaps in the network: who is evicted, fenced, frozen and resumed."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.model.agent import AgentName
+from clusterd.model.fencing import FencingState
+from clusterd.model.membership import MemberState
+from clusterd.model.resource import Primitive, Release
+from clusterd.node.inputs import GuardAttached, GuardFrozen
+from clusterd.safety.timing import FAST, FROZEN_MAX, PROFILES
+from tests.unit.node.harness import N1, N2, N3, World, one_vip, three_with_vip
+
+
+def _sessions(world):
+    return [(each.state, each.session) for each in world.state(N1).members]
+
+
+def _gap(world, nodes, seconds):
+    world.cut |= set(nodes)
+    world.run(seconds)
+    world.cut.clear()
+
+
+@pytest.mark.parametrize("timing", PROFILES.values(), ids=PROFILES)
+@pytest.mark.parametrize("nodes", [[N1], [N3], [N1, N2, N3]], ids=str)
+def test_each_profile_survives_the_gap_that_it_states(timing, nodes):
+    world = World(timing)
+    world.bootstrap(N1)
+    world.run(4 * timing.loss)
+    for name in (N2, N3):
+        world.join(name, through=N1)
+        world.run(4 * timing.loss)
+    before = _sessions(world)
+    assert {state for state, _ in before} == {MemberState.ONLINE}
+
+    def all_have_leases():
+        assert all(world.machine(e).facts(world.now).lease_valid for e in (N1, N2, N3))
+
+    world.watch = all_have_leases
+    for _ in range(5):
+        _gap(world, nodes, 0.999 * timing.longest_gap)
+        world.run(2 * timing.lease + 0.23 * timing.heartbeat)
+
+    assert _sessions(world) == before
+
+
+class FreezingGuards:
+    """Guards that freeze when a lease ends with their permission."""
+
+    def __init__(self, world):
+        self.world, self.frozen = world, set()
+        for name in world.computers:
+            world.feed(
+                name, GuardAttached(has_filter=False, forfeited=0, can_freeze=True)
+            )
+        world.watch = self._step
+
+    def _step(self):
+        world = self.world
+        for name, computer in world.computers.items():
+            lease = computer.leases[-1]
+            is_frozen = lease.until <= world.now < lease.freeze_until
+            if is_frozen != (name in self.frozen):
+                self.frozen ^= {name}
+                if is_frozen or lease.until > world.now:
+                    report = GuardFrozen(session=lease.session, is_frozen=is_frozen)
+                    world._queue.append((name, report))
+
+
+def _freezing(release=Release.KERNEL):
+    world = three_with_vip()
+    for computer in world.computers.values():
+        computer.evidence = release
+    world.configure(N1, replace(one_vip(), resources=()))
+    world.settle()
+    world.configure(N1, one_vip(release))
+    world.settle()
+    return world, FreezingGuards(world)
+
+
+def test_long_gap_on_all_links_evicts_nobody_and_runs_no_monitor():
+    world, guards = _freezing()
+    (holder,), before = world.holders(), _sessions(world)
+    executed = world.computers[holder].executed
+    executed.clear()
+
+    _gap(world, [N1, N2, N3], 20.0)
+    assert (guards.frozen, executed) == ({N1, N2, N3}, [])
+    world.cut.add(holder)  # Its link returns last.
+    world.run(FAST.lease / 3)
+    world.cut.clear()
+    world.run(5.0)
+
+    assert (guards.frozen, _sessions(world)) == (set(), before)
+    assert [each.action for each in executed] == ["monitor"]
+
+
+def test_evicted_node_does_not_resume():
+    world, _ = _freezing()
+    (holder,) = world.holders()
+    leases = world.computers[holder].leases
+    session = leases[-1].session
+
+    _gap(world, [holder], 5.0)
+    world.run(5.0)
+
+    assert not any(each.resumes for each in leases)
+    assert world.state(N1).member(holder).session == session + 1
+
+
+@pytest.mark.parametrize(
+    ("release", "seconds"),
+    [(Release.KERNEL, FROZEN_MAX + 2.0), (Release.STOP, 2.0), (Release.FENCE, 2.0)],
+)
+def test_session_ends_after_the_bound_or_with_what_cannot_be_frozen(release, seconds):
+    world, _ = _freezing(release)
+    (holder,) = world.holders()
+
+    _gap(world, [N1, N2, N3], seconds)
+
+    assert world.computers[holder].leases[-1].asked
+
+
+def test_fencing_that_has_not_reached_its_device_ends_when_the_target_is_back():
+    world = three_with_vip(Release.FENCE)
+    switch = Primitive(
+        name="ipmi",
+        agent=AgentName("fence", "", "fence_x"),
+        params={"pcmk_host_check": "none", "pcmk_delay_base": "5s"},
+    )
+    plain = one_vip(Release.FENCE)
+    world.configure(N1, replace(plain, resources=(*plain.resources, switch)))
+    world.settle()
+    (holder,) = world.holders()
+    other = N2 if holder == N1 else N1
+
+    world.cut.add(holder)
+    world.until(lambda: world.state(other).fencing_of(holder) is not None)
+    world.run(4.7)
+    world.cut.clear()
+    world.run(10.0)
+
+    assert [e.state for e in world.state(other).fencings] == [FencingState.WITHDRAWN]
+    assert world.state(other).member(holder).state is MemberState.ONLINE

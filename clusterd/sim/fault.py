@@ -20,3 +20,5 @@ class Fault:
     """The minimum duration in seconds for the fault to have an effect."""
     lasts: Callable[[], bool] = bool
     """Whether it goes on beyond its time, because only the product can end it."""
+    exactly: float = 0.0
+    """Seconds that it lasts; 0 for a random time."""

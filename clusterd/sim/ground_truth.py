@@ -27,6 +27,7 @@ class GroundTruth:
         """The number of starts and stops so far."""
         self.last_change = ""
         self._paused: dict[NodeName, set[object]] = {}
+        self._frozen: set[tuple[ResourceName, NodeName]] = set()
 
     def watch(self, listener: Listener) -> None:
         """Call `listener` whenever a resource becomes active."""
@@ -35,11 +36,23 @@ class GroundTruth:
     def where(self, name: ResourceName) -> tuple[NodeName, ...]:
         """Return the nodes on which the resource is active, sorted.
 
-        Paused machines are left out, because they have no visible effect.
+        Paused machines and frozen processes are left out: they have no visible effect.
         """
-        return tuple(
-            sorted(n for n in self._nodes.get(name, ()) if not self._paused.get(n))
-        )
+        nodes = (n for n in self._nodes.get(name, ()) if not self._paused.get(n))
+        return tuple(sorted(n for n in nodes if (name, n) not in self._frozen))
+
+    def freeze(self, name: ResourceName, node: NodeName) -> None:
+        """Mark an active resource as frozen, with its promoted role."""
+        both = (name, promoted_role(name))
+        self._frozen.update((each, node) for each in both if self.is_active(each, node))
+
+    def thaw(self, node: NodeName) -> None:
+        """Let the frozen resources of a node reappear."""
+        names = sorted(name for name, each in self._frozen if each == node)
+        self._frozen.difference_update((name, node) for name in names)
+        for name in names:
+            for listener in self._listeners:
+                listener(name, node)
 
     def pause_node(self, node: NodeName, cause: object) -> None:
         """Mark a machine as paused for this cause."""
@@ -86,6 +99,7 @@ class GroundTruth:
         was_there = node in nodes
         if was_there:
             del nodes[node]
+            self._frozen.discard((name, node))
             self._note(f"{name} stopped on {node}")
         return was_there
 

@@ -7,7 +7,7 @@ from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.node.effects import HoldLease
-from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
+from clusterd.node.inputs import GuardAttached, GuardFrozen, GuardReleased, GuardStalled
 from clusterd.node.machine import NodeMachine
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.daemon import Daemon
@@ -74,6 +74,7 @@ class GuardLink:
                 watchdog_caveat=WatchdogCaveat.VIRTUAL
                 if event["watchdog"] and self._guard.watchdog.is_virtual
                 else None,
+                can_freeze=event["can_freeze"] is True,
             )
             daemon.feed(attached)
         elif event["event"] == "released":
@@ -83,6 +84,12 @@ class GuardLink:
                 asked=cast("float", event.get("asked", 0.0)),
             )
             daemon.feed(released)
+        elif event["event"] in ("frozen", "thawed"):
+            session, is_frozen = (
+                cast("int", event["session"]),
+                event["event"] == "frozen",
+            )
+            daemon.feed(GuardFrozen(session=session, is_frozen=is_frozen))
         return True
 
     def _try_to_connect(self) -> None:
@@ -105,5 +112,6 @@ class GuardLink:
             sent=self._host.now(),
             asked=wanted.asked,
             stops=cast("Mapping[str, StopStep]", wanted.stops),
+            freeze_until=wanted.freeze_until,
         )
         self._guard.send(self, lease)

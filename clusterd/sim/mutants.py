@@ -106,6 +106,11 @@ def _in_focus(product: Product, focus: Focus, theme: Theme = Theme.LEASES) -> Pr
     return replace(product, theme=theme, focus=focus, needs=needs)
 
 
+def _in_gaps(product: Product) -> Product:
+    """Return a mutant that shows where processes are frozen."""
+    return _in_focus(product, Focus.GAP)
+
+
 def _around_probe(build: NodeFactory, theme: Theme = Theme.LEASES) -> Product:
     return _in_focus(Product(build=build), Focus.CHANGE_AROUND_PROBE, theme)
 
@@ -157,6 +162,8 @@ MUTANTS: Final = {
             and Kind.MOUNT in (e.kinds[name] for name in e.apps)
         ),
     ),
+    "thaws-too-late": _in_gaps(Product(guard=GuardBuild(enforcer=guard.ThawsTooLate))),
+    "resumes-evicted-session": _in_gaps(Product(build=node.ResumesEvictedSession)),
     # Changes of the timing profile.
     "switches-timing-at-once": _in_timing_change(node.SwitchesTimingAtOnce),
     "confirms-timing-at-once": _in_timing_change(node.ConfirmsTimingAtOnce),

@@ -90,6 +90,15 @@ class IgnoresMaintenance(LeaseEnforcer):
         super()._renew(replace(lease, exclusive=rules))
 
 
+class ThawsTooLate(LeaseEnforcer):
+    """Frozen resources are thawed, and only later killed, when the session ends."""
+
+    def _end_session(self, ended: float | None = None) -> None:
+        if self.is_frozen:
+            self._host.thaw(())
+        super()._end_session(ended)
+
+
 class _ReportsEarly(LeaseEnforcer):
     def _report_release(self) -> None:
         self.events.append(

@@ -89,6 +89,20 @@ class ForgetsFormerLease(NodeMachine):
         return replace(context, state=replace(context.state, timing=None))
 
 
+class ResumesEvictedSession(NodeMachine):
+    """A node with frozen resources takes any response for a granted renewal."""
+
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
+        """Turn refusals into grants."""
+        if (
+            self._host.lease.is_frozen
+            and isinstance(event, LinkReceived)
+            and isinstance(event.message, RenewAck)
+        ):
+            event = replace(event, message=replace(event.message, granted=True))
+        return super().handle(event, now, wall)
+
+
 class StartsBeforeProof(NodeMachine):
     """The coordinator treats a node as released as soon as it is lost."""
 

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.safety.timing import REMOTE
+from clusterd.safety.lease import takeover_wait
+from clusterd.safety.timing import BOUNDS, FROZEN_MAX, REMOTE
 from clusterd.sim.agents import Agents, Behavior
 from clusterd.sim.change_faults import ChangeFaults
 from clusterd.sim.computer import Computer
@@ -150,7 +151,7 @@ class Nemesis:
         # Log-uniform, so that durations near the lease time are common.
         shortest, longest = self._length
         length = shortest * (longest / shortest) ** self._rng.between(0.0, 1.0)
-        length = max(length, fault.at_least)
+        length = fault.exactly or max(length, fault.at_least)
         self._targets.loop.after(length, lambda: self._expire(number))
 
     def _combinations(self) -> list[tuple[int, Focus]]:
@@ -190,6 +191,7 @@ class Nemesis:
             Focus.HUNG_RUNNER: lambda: hang_runner(self._victim()),
             Focus.HUNG_GUARD: lambda: hang_guard(self._victim(), scenario.watchdog),
             Focus.FALSE_STOP: self._fake_stops,
+            Focus.GAP: self._gap,
             Focus.CRASHED_PRIMARY: lambda: database.crash_primary(targets.agents),
             Focus.RESTARTED_PRIMARY: lambda: database.restart_by_hand(targets.agents),
             Focus.LOST_SUCCESSOR: database.lose_successor,
@@ -227,6 +229,7 @@ class Nemesis:
             aimed = (
                 self._silence,
                 self._series,
+                self._gap,
                 self._one_way,
                 self._freeze_guard,
                 self._bad_teardown,
@@ -236,6 +239,7 @@ class Nemesis:
             return self._rng.pick(aimed)()
         kinds: list[tuple[int, Callable[[], Fault]]] = [
             (8, self._isolate),
+            (8, self._gap),
             (4, self._split),
             (6, self._one_way),
             (4, self._degrade_network),
@@ -298,6 +302,27 @@ class Nemesis:
         one = self._victim().name
         others = [each for each in self._targets.computers if each != one]
         return self._cut(f"{one} is cut off", between([one], others))
+
+    def _gap(self) -> Fault:
+        """Cut all links, or those of a holder, for about as long as some timeout."""
+        timing, rng, names = (
+            self._scenario.timing,
+            self._rng,
+            [*self._targets.computers],
+        )
+        one, others = self._holder_and_others()
+        whose, links = one, between([one], others)
+        if rng.chance(0.5):
+            whose, links = (
+                NodeName("all"),
+                [(a, b) for a in names for b in names if a != b],
+            )
+        takeover = takeover_wait(timing, BOUNDS.process)
+        limits = (timing.loss, timing.longest_gap, timing.lease, takeover, 2 * takeover)
+        limit = timing.lease + FROZEN_MAX if rng.chance(0.05) else rng.pick(limits)
+        length = limit + rng.between(-1.5, 1.5) * timing.heartbeat
+        fault = self._cut(f"a gap of {length:.2f} s on the links of {whose}", links)
+        return replace(fault, exactly=length)
 
     def _split(self) -> Fault:
         names = list(self._targets.computers)

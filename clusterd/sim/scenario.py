@@ -93,6 +93,7 @@ class Focus(Enum):
     RESTARTED_PRIMARY = "primary restarted by hand"
     LAGGING_REPLICA = "lagging replica"
     LOST_SUCCESSOR = "lost successor"
+    GAP = "network gap"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)

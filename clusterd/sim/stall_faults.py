@@ -1,4 +1,4 @@
-"""Stall a member's log while its heartbeats pass, and check that it is evicted."""
+"""Stall a member's log while its heartbeats pass, and check that nothing waits."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -89,7 +89,10 @@ class StalledMember:
             text = f"{victim.name} is online again, but lacks the entry that evicted it"
             raise InvariantError("no-log-no-lease", text)
         key = (leader, leader.state.term, member.session, victim.daemon)
-        if key != self._online[0]:
+        histories = leader.state.status.histories_on(victim.name)
+        if not victim.is_remote and not any(each.pending for each in histories):
+            self._online = (None, now)
+        elif key != self._online[0]:
             self._online = (key, now)
         elif (lasted := now - self._online[1]) > self._bound:
             text = (

@@ -3,12 +3,13 @@
 `Teardown` is a model of `runner.teardown`, whose code is tied to real processes.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.names import InstanceName, ResourceName, history_name
+from clusterd.netlink.addresses import Address
 from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.host import Host
 
@@ -148,6 +149,22 @@ class SimulatedHost:
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL; return the instances that still had something."""
         return [e for e in instances if self._kill(history_name(InstanceName(e)))]
+
+    def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
+        """Freeze the known processes of these instances. Raises OSError."""
+        host = self._host
+        if not has_time() or host.rng.chance(0.1):
+            raise OSError("a process is outside its cgroup")
+        for name in dict.fromkeys(history_name(InstanceName(e)) for e in instances):
+            if host.has_process(name):
+                host.log(f"guard freezes {name}")
+                host.truth.freeze(name, host.node)
+
+    def thaw(self, addresses: Iterable[Address]) -> None:
+        """Let the frozen processes run again."""
+        del addresses
+        self._host.log("guard thaws")
+        self._host.truth.thaw(self._host.node)
 
     def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
         """Return the version of the stop record of each resource that has one."""

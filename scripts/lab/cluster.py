@@ -21,6 +21,7 @@ from clusterd.state.documents import HistoryDocument, StatusDocument
 from clusterd.views.failover import NEEDS_FENCING
 from scripts.lab.forming import init_and_join
 from scripts.lab.host import Host, LabError
+from scripts.lab.privileges import in_user_namespace
 from scripts.lab.topology import Lab
 from scripts.lab.waiting import wait_until
 
@@ -134,14 +135,14 @@ class Cluster:
     def form(self, *, timing: str = "", labels: Sequence[str] = ()) -> None:
         """Bootstrap a cluster on the first node and join the others.
 
-        `timing` names a profile; if empty, the first node chooses. The nodes in
-        `remotes` join as remote members, with `labels`.
+        `timing` names a profile; if empty, it is `fast` where that can have real-time
+        priority. The nodes in `remotes` join as remote members, with `labels`.
         """
+        timing = timing or ("default" if in_user_namespace() else "fast")
         init_and_join(
             lambda node, *words: self.ctl(node, *words).stdout,
             [each for each in self.lab.nodes if each not in self.remotes],
-            *("--cluster", "demo"),
-            *(("--timing", timing) if timing else ()),
+            *("--cluster", "demo", "--timing", timing),
         )
         if self.remotes:
             self.join_remotes(self.remotes, *labels)

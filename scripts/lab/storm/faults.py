@@ -36,6 +36,8 @@ class Reach(Enum):
     """The node or its peer may be declared lost."""
     ISOLATES = auto()
     """While it lasts, the node's resources must run elsewhere."""
+    ALL = auto()
+    """No majority is left, so any node may be declared lost. It must end by itself."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,6 +106,17 @@ def _black_hole(host: Host, _: Host) -> Heal:
     return host.reconnect
 
 
+def _network_gap(host: Host, peer: Host) -> Heal:
+    """Cut off two of the three voters, so that no voter hears another."""
+    heals = [_black_hole(each, each) for each in (host, peer)]
+
+    def heal() -> None:
+        for each in heals:
+            each()
+
+    return heal
+
+
 def _pull_cable(host: Host, _: Host) -> Heal:
     host.pull_cable()
     return host.plug_cable
@@ -154,6 +167,7 @@ FAULTS = {
     "power-cut": Fault(_cut_power, Reach.ISOLATES),
     "cable-pulled": Fault(_pull_cable, Reach.ISOLATES),
     "black-hole": Fault(_black_hole, Reach.ISOLATES),
+    "network-gap": Fault(_network_gap, Reach.ALL, role="voter"),
     "drop-incoming": Fault(drop_packets("input", "ip saddr {peers}"), Reach.ISOLATES),
     "drop-outgoing": Fault(drop_packets("output", "ip daddr {peers}"), Reach.ISOLATES),
     "drop-from-peer": Fault(drop_packets("input", "ip saddr {peer}"), Reach.LINK),

@@ -14,7 +14,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from scripts.lab.address_observer import list_addresses, socket_in
-from scripts.lab.rack import NETWORK, Host, Rack
+from scripts.lab.rack import NETWORK, Host, Rack, cgroup2_root
 from scripts.lab.storm.sightings import HostView, Process, Response, held_twice
 from scripts.lab.storm.workload import DATABASES, HEADER, MANAGED_FILE, SERVICE
 
@@ -23,6 +23,7 @@ REQUEST_TIMEOUT = 1.0
 _SECRETS = "/etc/clusterd/secrets"
 _CA = "/var/lib/clusterd/tls/ca.crt"
 _HELPERS = ("guard", "runner", "planner")
+_CGROUPS = cgroup2_root()
 _LISTEN = "0A"
 _ETH_P_ARP = 0x0806
 _ARP_REQUEST = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)
@@ -160,6 +161,8 @@ def list_processes(init: int, *, in_full: bool = True) -> Iterator[Process]:
             program, label = _identify(line.decode(errors="replace").strip())
             if not (in_full or label or program == "guard"):
                 continue
+            if label and _is_frozen(entry):
+                continue
             fields = (entry / "stat").read_text().rpartition(") ")[2].split()
             environment = (entry / "environ").read_bytes() if label else b""
         except (FileNotFoundError, ProcessLookupError):
@@ -174,6 +177,13 @@ def list_processes(init: int, *, in_full: bool = True) -> Iterator[Process]:
             state=fields[0],
             secret=b"".join(tokens).decode(),
         )
+
+
+def _is_frozen(process: Path) -> bool:
+    """Tell whether the kernel's cgroup freezer keeps a process from running."""
+    group = (process / "cgroup").read_text().rpartition("0::")[2].strip()
+    state = Path(f"{_CGROUPS}{group}", "cgroup.freeze")
+    return state.exists() and state.read_text() == "1\n"
 
 
 def _identify(line: str) -> tuple[str, str]:

@@ -125,6 +125,7 @@ def draw(
     names.sort(key=lambda name: not FAULTS[name].role)
     # A fault can last only while a majority works.
     may_last = sum(FAULTS[name].reach is not Reach.NONE for name in names) < 2
+    may_last &= all(FAULTS[name].reach is not Reach.ALL for name in names)
     injections: list[Injection] = []
     for name in names:
         fault = FAULTS[name]
@@ -176,6 +177,8 @@ def siege(seconds: float) -> Plan:
 
 def silenced_nodes(injections: Sequence[Injection]) -> set[str]:
     """Return the nodes that the cluster may declare lost."""
+    if any(FAULTS[each.fault].reach is Reach.ALL for each in injections):
+        return set(NODES)
     return {
         *(e.node for e in injections if FAULTS[e.fault].reach is not Reach.NONE),
         *(e.peer for e in injections if FAULTS[e.fault].reach is Reach.LINK),

@@ -67,6 +67,10 @@ class Machine(Protocol):
         """Tell whether the host has power."""
         return self.pid is not None
 
+    @property
+    def port(self) -> str:
+        """The name of its port on the switch."""
+
     def path(self, inside: str) -> Path:
         """Return the path by which a file of the running host is reached."""
         return Path(f"/proc/{self.pid}/root{inside}")
@@ -114,7 +118,8 @@ class Host(Machine):
         return None if self._outer is None else self._outer.pid
 
     @property
-    def _port(self) -> str:
+    def port(self) -> str:
+        """The name of its port on the switch."""
         return f"p{self.number}"
 
     @property
@@ -153,7 +158,7 @@ class Host(Machine):
 
     def _wire(self) -> None:
         # Create the veth pairs in the switch's namespace, not in the machine's.
-        self._plug_in(self._port, "eth0", self.address, "br0")
+        self._plug_in(self.port, "eth0", self.address, "br0")
         if self.second_address:
             self._plug_in(self._second_port, "eth1", self.second_address, "br1")
 
@@ -169,7 +174,7 @@ class Host(Machine):
         """Remove the switch ports, then kill all processes."""
         if self.pid is None:
             return
-        self._on_switch("del", self._port)
+        self._on_switch("del", self.port)
         if self.second_address:
             self._on_switch("del", self._second_port)
         self.kill()
@@ -190,19 +195,19 @@ class Host(Machine):
 
     def pull_cable(self) -> None:
         """Take the link down; the host loses carrier immediately."""
-        self._on_switch("set", self._port, "down")
+        self._on_switch("set", self.port, "down")
 
     def plug_cable(self) -> None:
         """Bring the link up again."""
-        self._on_switch("set", self._port, "up")
+        self._on_switch("set", self.port, "up")
 
     def cut_off(self, *, second: bool = False) -> None:
         """Drop all packets at the switch, without loss of carrier."""
-        self._bridge_state("0", self._second_port if second else self._port)
+        self._bridge_state("0", self._second_port if second else self.port)
 
     def reconnect(self, *, second: bool = False) -> None:
         """Let the switch forward again."""
-        self._bridge_state("3", self._second_port if second else self._port)
+        self._bridge_state("3", self._second_port if second else self.port)
 
     def run(
         self, command: Sequence[str], *, check: bool = True, timeout: float = 30.0
@@ -258,11 +263,11 @@ class Host(Machine):
         self.run(words, check=False)
 
     def _on_switch(self, verb: str, port: str, *rest: str) -> None:
-        _inside_net(self.switch_pid, "ip", "link", verb, port, *rest)
+        run_in_network(self.switch_pid, "ip", "link", verb, port, *rest)
 
     def _bridge_state(self, state: str, port: str) -> None:
         command = ("bridge", "link", "set", "dev", port, "state", state)
-        _inside_net(self.switch_pid, *command)
+        run_in_network(self.switch_pid, *command)
 
 
 def _needed_in_srv() -> set[str]:
@@ -278,7 +283,8 @@ def _first_child(pid: int) -> int:
     return int(children[0])
 
 
-def _inside_net(pid: int, *words: str) -> None:
+def run_in_network(pid: int, *words: str) -> None:
+    """Run a command in the network namespace of a process. Raises LabError."""
     _call("nsenter", "--target", str(pid), "--net", *words)
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Self
 
 from scripts.lab.host import LabError, Machine
+from scripts.lab.switch import Switch
 from scripts.lab.waiting import wait_until
 
 NETWORK = "203.0.113"
@@ -165,6 +166,7 @@ class Rack:
             assert self._switch.stdout is not None
             if not self._switch.stdout.readline():
                 raise LabError("cannot create the switch: root is required")
+            self.switch = Switch(self._switch.pid)
             self.cgroup.mkdir()
             cleanup.callback(_remove_cgroup, self.cgroup)
             for host in self.hosts:
@@ -225,6 +227,11 @@ class Host(Machine):
         self._supervisor: threading.Thread | None = None
         self._watchdog_deadline: float | None = None
 
+    @property
+    def port(self) -> str:
+        """The name of its port on the switch."""
+        return self.name
+
     def power_on(self) -> None:
         """Boot; return when systemd has been executed."""
         with self._lock:
@@ -243,13 +250,13 @@ class Host(Machine):
             if self._system is None:
                 return
             with contextlib.suppress(LabError):  # A reboot takes the port with it.
-                self._link("set", self.name, "down")
+                self._link("set", self.port, "down")
             self._pid_file.unlink(missing_ok=True)
             self.pid = None
             self._system.kill()
             self._system = None
             with contextlib.suppress(LabError):
-                self._link("del", self.name)
+                self._link("del", self.port)
             self._read_watchdog()
             self._watchdog_deadline = None
 
@@ -276,7 +283,7 @@ class Host(Machine):
     def _set_port(self, *words: str) -> None:
         with self._lock:
             if self.pid is not None:
-                self._link("set", self.name, *words)
+                self._link("set", self.port, *words)
 
     def run(self, *command: object, timeout: float = 60.0) -> str:
         """Run a command in the host's namespaces and cgroup; return its output."""
@@ -330,9 +337,9 @@ class Host(Machine):
 
     def _plug_in(self) -> None:
         peer = ("peer", "name", "eth0", "address", self.mac, "netns", self.pid)
-        self._link("add", self.name, "up", "type", "veth", *peer)
+        self._link("add", self.port, "up", "type", "veth", *peer)
         if not self._is_cut_off:
-            self._link("set", self.name, "master", "br0")
+            self._link("set", self.port, "master", "br0")
         script = (
             "ip link set lo up; ip link set eth0 up;"
             f"ip address add {self.address}/24 dev eth0;"

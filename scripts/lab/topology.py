@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from scripts.lab.host import BOOT_SECONDS, Host, LabError
+from scripts.lab.switch import Switch
 
 NETWORK = "203.0.113"
 SECOND_NETWORK = "198.51.100"
@@ -42,6 +43,7 @@ class Lab:
             start_new_session=True,
         )
         self._wait_for_switch()
+        self.switch = Switch(self._switch.pid)
         for words in (
             "ip link add br0 type bridge stp_state 0 forward_delay 0",
             "ip link set br0 up",

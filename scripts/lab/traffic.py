@@ -143,17 +143,23 @@ class PostTraffic:
                 )
 
 
-def outage(requests: list[RequestResult]) -> Outage:
-    """Return the longest outage in these requests (ordered by start)."""
-    worst = 0.0
+def interruptions(requests: list[RequestResult]) -> list[tuple[float, float]]:
+    """Return the start and end of each outage in these requests (ordered by start)."""
+    found = []
     began: float | None = None
     for each in requests:
         if each.is_ok:
             if began is not None:
-                worst = max(worst, each.start - began)
+                found.append((began, each.start))
             began = None
         elif began is None:
             began = each.start
-    if began is not None and requests:
-        worst = max(worst, requests[-1].end - began)
+    if began is not None:
+        found.append((began, requests[-1].end))
+    return found
+
+
+def outage(requests: list[RequestResult]) -> Outage:
+    """Return the longest outage in these requests (ordered by start)."""
+    worst = max((end - start for start, end in interruptions(requests)), default=0.0)
     return Outage(worst, sum(not each.is_ok for each in requests))

@@ -25,6 +25,7 @@ from tests.bench import (
 )
 from tests.bench.idle import OWN_PARTS, Idle, observe
 from tests.bench.load_balancer import command as load_balancer
+from tests.bench.network import command as network
 from tests.bench.planning import measure
 from tests.bench.remotes import command as remotes
 
@@ -49,6 +50,7 @@ WITH_OPTIONS = {
     "databases": databases,
     "failover": failover,
     "load-balancer": load_balancer,
+    "network": network,
     "policy": policy,
     "remotes": remotes,
 }
@@ -95,6 +97,7 @@ def _selected_benchmark(arguments: list[str]) -> str | None:
     kinds.add_parser("databases", help="Measure databases with their real agents.")
     kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
     kinds.add_parser("load-balancer", help="Measure a declared load balancer.")
+    kinds.add_parser("network", help="Compare three products under network faults.")
     kinds.add_parser("remotes", help="Measure voters with many remote members.")
     other: str | None = parser.parse_args(arguments).other
     return other

@@ -1,6 +1,6 @@
 """The outage calculation behind the demo's figures."""
 
-from scripts.lab.traffic import Outage, RequestResult, outage
+from scripts.lab.traffic import Outage, RequestResult, interruptions, outage
 
 
 def _seen(*verdicts: bool) -> list[RequestResult]:
@@ -27,6 +27,13 @@ def test_result_is_the_longest_outage_and_the_total_of_failures() -> None:
 
     assert round(found.seconds, 6) == 0.03
     assert found.failed == 4
+
+
+def test_interruptions_list_every_outage() -> None:
+    assert interruptions(_seen(False, True, False, False, True)) == [
+        (0.0, 0.01),
+        (0.02, 0.04),
+    ]
 
 
 def test_ongoing_outage_lasts_until_the_end_of_the_last_request() -> None:

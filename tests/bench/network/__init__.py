@@ -1,0 +1,1 @@
+"""Compare clusterd, Pacemaker and keepalived on an imperfect network."""

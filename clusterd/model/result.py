@@ -82,12 +82,25 @@ class OperationResult:
     leftovers: tuple[str, ...] | None = None
     """After a stop, whatever its outcome: the recorded processes, addresses and mounts
     that the node still sees. None: it has not checked (log format 4)."""
+    after_kill: bool = False
+    """The cluster had killed the resource before this operation: it is a forced stop,
+    or a probe whose failure is not counted (log format 4)."""
 
     @property
     def is_probe(self) -> bool:
         """Tell whether this is a one-off monitor that no event triggered."""
         is_event = self.operation_id.endswith(f"@{NOTICED}")
         return self.operation == "monitor" and not self.interval and not is_event
+
+    @property
+    def may_be_crash(self) -> bool:
+        """Tell whether a probe of a killed resource could end like this.
+
+        The other errors are about its parameters, permissions or software.
+        """
+        is_lost = self.outcome is Outcome.LOST
+        is_soft = self.code in (ExitCode.GENERIC_ERROR, ExitCode.PROMOTED_FAILED)
+        return self.is_failure and is_soft and not is_lost
 
     @property
     def is_degraded(self) -> bool:

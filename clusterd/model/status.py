@@ -123,10 +123,15 @@ class Operation:
     """A probe of a running resource that only renews its `Protection` (format 2)."""
     private: tuple[str, ...] = field(default=(), compare=False)
     """Parameters whose values are masked in the agent's output (log format 2)."""
+    only_scores: bool = False
+    """A one-off monitor that lets the agent finish its promotion scores before a
+    switchover. Its result is ignored (log format 4)."""
 
     @property
     def finds_evidence(self) -> bool:
         """Whether this is a start or a probe, after which the node inspects it."""
+        if self.only_scores:
+            return False
         is_probe = self.operation == "monitor" and not self.interval
         return is_probe or self.operation in ("start", "migrate_from")
 
@@ -228,6 +233,9 @@ class Status:
     """Those that were active at the last configuration change (log format 3)."""
     promotions: tuple[Promotion, ...] = ()
     """In the order of the configuration (log format 3)."""
+    killed: Mapping[NodeName, tuple[ResourceName, ...]] = field(default_factory=dict)
+    """The primitives that the cluster has ended by force, and that have not since been
+    started or found intact (log format 4)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

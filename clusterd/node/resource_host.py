@@ -28,7 +28,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
-from clusterd.model.result import NOTICED, OperationResult
+from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import Operation
 from clusterd.node.effects import Effect, LogNote
 from clusterd.node.file_gate import FileGate
@@ -280,7 +280,12 @@ class ResourceHost:
 
     def _report(self, result: OperationResult) -> None:
         if self._is_caused_by_release(result):
-            return  # The next session begins with a probe.
+            if result.operation == "monitor":
+                return  # The next session begins with a probe.
+            # A change may have taken effect, and the log needs its evidence.
+            why = result.reason or f"exit {result.code.value}"
+            reason = f"interrupted by the end of the node's lease ({why})"
+            result = replace(result, outcome=Outcome.LOST, reason=reason)
         state = self._state()
         # A result without an agent run has no timestamp yet.
         at = result.finished_wall or self.operations.correct_wall_time(self._wall)
@@ -288,16 +293,15 @@ class ResourceHost:
         if state.format < FORMAT_2:
             result = replace(result, evidence=None, evidence_detail="")
         if state.format < FORMAT_4:
-            result = replace(result, leftovers=None)
+            result = replace(result, leftovers=None, after_kill=False)
         result = fail_unleased_address(state, result)
         self._submit_result(result, self._now, self._executor.active_count)
 
     def _is_caused_by_release(self, result: OperationResult) -> bool:
-        """Return whether a monitor failed only because the lease ended."""
+        """Return whether an operation may have failed only because the lease ended."""
         return (
-            result.operation == "monitor"
-            and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
-            and result.is_failure
+            (result.may_be_crash if result.is_probe else result.is_failure)
+            and result.outcome is not Outcome.LOST
             and self.lease.is_over(self._now)
             and self.lease.is_leased(result.instance)
         )

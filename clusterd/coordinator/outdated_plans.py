@@ -279,6 +279,7 @@ def _other_fields(status: Status) -> Status:
         rollouts=(),
         removed=(),
         promotions=(),
+        killed={},  # No plan reads it.
     )
 
 

@@ -60,6 +60,7 @@ def annotate_forced_stop(
         force = "could end nothing by force"
     else:
         force = "found nothing to kill"
+    result = replace(result, after_kill=removed != ())
     if not result.is_failure:
         reason = f"the stop succeeded after the node {force}; it had failed: {why}"
         return replace(result, reason=reason)

@@ -23,6 +23,7 @@ from clusterd.state.formats import FORMAT_2, FORMAT_3, with_format
 from clusterd.state.held_resources import held_resources
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.join_claims import check_remote_address
+from clusterd.state.kills import record_session_kills, with_killed
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.reply import (
     Accepted,
@@ -118,6 +119,7 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
     moves = tuple(m for m in status.moves if command.node not in (m.node, m.source))
     changed = replace(forgotten, status=replace(status, holds=holds, moves=moves))
     changed = drop_node_attributes(changed, command.node, permanent=True)
+    changed = with_killed(changed, command.node, ())
     event = entry(
         "left",
         f"{command.node} left the cluster",
@@ -167,7 +169,9 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
         watchdog=command.watchdog,
         watchdog_caveat=command.watchdog_caveat,
     )
-    changed = state.with_member(admitted)
+    was_off = machine_boot_id(member.boot) != machine_boot_id(command.boot)
+    changed = record_session_kills(state, member.name, was_off=was_off)
+    changed = changed.with_member(admitted)
     changed = _reset_node_history(
         changed, member, command.boot, clear_fail_counts=rebooted
     )
@@ -202,6 +206,8 @@ def _readmit_online(
     # scores still hold.
     has_rebooted = machine_boot_id(member.boot) != machine_boot_id(command.boot)
     forgets = has_rebooted or state.format < FORMAT_3
+    if has_rebooted:
+        state = record_session_kills(state, member.name, was_off=True)
     changed = _reset_node_history(
         state, member, command.boot, clear_fail_counts=forgets
     )
@@ -292,7 +298,10 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
     offline = replace(
         member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof
     )
-    changed = _drop_released_history(state.with_member(offline), member, command.proof)
+    was_off = command.proof not in _MAY_STILL_BE_UP
+    changed = record_session_kills(state, member.name, was_off=was_off)
+    changed = changed.with_member(offline)
+    changed = _drop_released_history(changed, member, command.proof)
     if command.proof is Proof.CONFIRMED:
         changed = _confirm_pending_fencings(changed, command)
     event = entry(

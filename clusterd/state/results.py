@@ -17,6 +17,7 @@ from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success
 from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.history import accept, append_history, entry
+from clusterd.state.kills import attribute_to_kill, track_kills
 from clusterd.state.protection import after_monitor, after_result
 from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.replicated import Replicated
@@ -40,7 +41,11 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
             continue
         if _ends_suspension_too_late(state, history):
             continue
-        if is_refused_reload(history, result, state.format):
+        if (operation := _pending(history, result)) and operation.only_scores:
+            pending = tuple(each for each in history.pending if each is not operation)
+            status = state.status.with_history(replace(history, pending=pending))
+            state = replace(state, status=status)
+        elif is_refused_reload(history, result, state.format):
             state = _apply_refused_reload(state, history, result)
         else:
             state = _apply_result(state, history, result)
@@ -157,6 +162,8 @@ def _is_event(history: NodeHistory, result: OperationResult) -> bool:
 def _apply_result(
     state: Replicated, history: NodeHistory, result: OperationResult
 ) -> Replicated:
+    result = attribute_to_kill(state, result)
+    state = track_kills(state, result)
     is_event = _is_event(history, result)
     if result.interval or is_event:
         history = after_monitor(state, history, result)
@@ -176,6 +183,8 @@ def _apply_result(
     state = replace(state, status=state.status.with_history(new))
     if _is_same_failure(history, result):
         return state
+    if _is_found_killed(result):
+        return _record_history(state, history, result)
     if not _counts_as_failure(result):
         state = count_success(state, history, result)
     else:
@@ -208,6 +217,11 @@ def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
         and known is not None
         and (known.operation_id, known.code) == (result.operation_id, result.code)
     )
+
+
+def _is_found_killed(result: OperationResult | None) -> bool:
+    """Tell whether a probe failed on what the cluster itself had killed."""
+    return result is not None and result.is_probe and result.after_kill
 
 
 def _counts_as_failure(result: OperationResult) -> bool:
@@ -244,6 +258,8 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
     if result.operation == RELOAD:
         return after_reload(history, result)
     new = replace(new, failure=None)
+    if result.operation != "demote" and _is_found_killed(new.last_failure):
+        new = replace(new, last_failure=None)  # It has no fail count to expire with.
     if not is_active(new):
         return replace(new, started=None, refused_reload=None)
     if result.operation not in _SETS_PARAMETERS:
@@ -319,6 +335,8 @@ def _append_result(
     if kind == "failed":
         text = f"{result.operation} of {result.instance} failed on {result.node}"
         cause = result.reason or f"exit {result.code.value}"
+        if _is_found_killed(result):
+            cause += "; not counted, because it was killed or its node was reset"
     operation = "reload" if kind == "reloaded" else result.operation
     pending = _pending(history, result)
     event = entry(

@@ -6,7 +6,7 @@ Scheduler rules: HIS-60..65.
 from enum import IntEnum
 
 from clusterd.model.cib import Op
-from clusterd.policy.history.record import Record
+from clusterd.policy.history.record import AFTER_KILL, Record
 from clusterd.policy.unpack.operations import find_op, op_enabled, op_interval, op_meta
 from clusterd.policy.unpack.values import parse_role
 from clusterd.policy.world.enums import Role
@@ -51,6 +51,8 @@ def resolve_on_fail(w: World, resource: Resource, record: Record) -> OnFail:
         return OnFail.IGNORE
     op = find_op(resource, task, interval, include_disabled=True)
     value = _configured(w, resource, task, interval, op)
+    if record.entry.get(AFTER_KILL) and value != "ignore":
+        value = None  # It is not the resource's failure, and only needs a restart.
     if not resource.managed and _needs_reset(resource, record):
         value = None
     meant = _POLICIES.get(value) if value is not None else None

@@ -131,6 +131,8 @@ class Record:
 
 OPERATION_ID = "operation-id"
 """An attribute of live entries that are not monitors; Pacemaker has none like it."""
+AFTER_KILL = "after-kill"
+"""An attribute of a live probe that failed on what the cluster itself had killed."""
 _LAST_STATUS = max(Status)
 _CANNOT_RUN = frozenset({Rc.NOT_INSTALLED, Rc.INVALID_PARAMETER})
 """Exit codes of a masked probe failure (HIS-43)."""

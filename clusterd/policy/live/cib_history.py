@@ -16,7 +16,7 @@ from clusterd.model.names import ResourceName, history_name
 from clusterd.model.resource import Primitive, Role
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
-from clusterd.policy.history.record import OPERATION_ID
+from clusterd.policy.history.record import AFTER_KILL, OPERATION_ID
 from clusterd.policy.live.notation import milliseconds
 
 CHANGED = "changed"
@@ -153,6 +153,8 @@ class _HistoryWriter:
         }
         if result.operation != "monitor":
             details[OPERATION_ID] = result.operation_id
+        elif result.after_kill:
+            details[AFTER_KILL] = "true"
         yield self._entry(identity, result, details)
         if identity.startswith("last_failure") or result != history.last_failure:
             return

@@ -65,7 +65,10 @@ def _same_global_state(old: ClusterState, new: ClusterState) -> bool:
         constraints=old.configuration.constraints,
     )
     status = replace(
-        new.status, history=old.status.history, fail_counts=old.status.fail_counts
+        new.status,
+        history=old.status.history,
+        fail_counts=old.status.fail_counts,
+        killed=old.status.killed,
     )
     return old == replace(
         new,

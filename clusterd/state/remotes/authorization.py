@@ -161,6 +161,7 @@ def _rebuild_result(
         evidence=claimed.evidence,
         evidence_detail=_printable(claimed.evidence_detail),
         leftovers=leftovers,
+        after_kill=is_stop and log_format >= FORMAT_4 and claimed.after_kill,
     )
 
 

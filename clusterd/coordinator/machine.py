@@ -32,6 +32,7 @@ from clusterd.coordinator.remote_scheduling import (
     next_hold_expiry,
 )
 from clusterd.coordinator.rollouts import RolloutTracker
+from clusterd.coordinator.switchovers import SwitchoverChecks
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.cluster import ClusterState
 from clusterd.model.history import Decision
@@ -85,6 +86,8 @@ class CoordinatorMachine:
         self._discards = 0
         self._planned_from: ClusterState | None = None
         """The main plan's nodes, as they were when it was requested."""
+        self._planned_with: ClusterState | None = None
+        """The same without the attribute changes that were still delayed."""
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
@@ -94,6 +97,7 @@ class CoordinatorMachine:
         self._wake: float | None = None
         self._refusals = RefusalBackoff()
         self._attributes = AttributeDebouncer()
+        self._switchovers = SwitchoverChecks()
         self._backoff = BackoffTimers()
         self._rollouts = RolloutTracker()
         self._remotes = RemoteScheduler()
@@ -123,7 +127,7 @@ class CoordinatorMachine:
         """Stop coordinating; the next coordinator takes over pending operations."""
         self._term = None
         self._in_charge = False
-        self._planning = self._planned_from = None
+        self._planning = self._planned_from = self._planned_with = None
         self._discards = 0
         self._progress = None
         self._proposed = {}
@@ -133,6 +137,7 @@ class CoordinatorMachine:
         self._recheck_wall = None
         self._wake = None
         self._refusals = RefusalBackoff()
+        self._switchovers = SwitchoverChecks()
         self._rollouts = RolloutTracker()
         self._remotes = RemoteScheduler()
         self._busy_since = None
@@ -161,6 +166,7 @@ class CoordinatorMachine:
         is_relevant = properties_of(command).replan is not Replan.NEVER
         if is_relevant and not isinstance(command, Intend):
             self._refusals.state_changed()
+        self._switchovers.applied(command, context.state)
         effects: list[Effect] = []
         if isinstance(command, Intend) and self._remotes.transitions.is_own(command):
             effects = self._batch_committed(command, context)
@@ -224,15 +230,34 @@ class CoordinatorMachine:
         self._discards = self._discards + 1 if self._dirty else 0
         if self._dirty and self._discards <= DISCARDS_MAX:
             return self._advance(context)
+        assert self._planned_with is not None, "a plan was requested"
+        if not self._switchovers.accepts(transition, self._planned_with):
+            self._dirty = True
+            return self._advance(context)
         transition = self._remotes.main_planned(transition, context.state)
         delivered = self._pre_notifications.already_delivered(transition)
         if self._dirty:
             transition = self._still_valid(transition, context)
         committed = self._rollouts.adopt(transition, context.state, context.wall)
         effects: list[Effect] = [Propose(command=committed)] if committed else []
+        effects += self._check_switchovers(context)
         effects += self._execute(correlation_id, transition, delivered, context)
         advance = self._advance if self._dirty else self._advance_remotes
         return [*effects, *advance(context)]
+
+    def _check_switchovers(self, context: Context) -> list[Effect]:
+        """Dispatch the monitors for which the latest plan has kept a primary."""
+        assign_id = partial(self._assign_id, context=context)
+        monitors = self._switchovers.begin(self._main_state(context), assign_id)
+        self._dirty |= self._switchovers.needs_plan
+        if not monitors:
+            return []
+        places = ", ".join(f"{each.instance} on {each.node}" for each in monitors)
+        text = f"promotion scores ask for a switchover; first monitoring {places}"
+        return [
+            LogNote(note=Note(name="switchover-check", text=text)),
+            Propose(command=Intend(operations=tuple(monitors), wall=context.wall)),
+        ]
 
     def _still_valid(self, transition: Transition, context: Context) -> Transition:
         """Return the part of an outdated plan to begin before planning again."""
@@ -418,7 +443,10 @@ class CoordinatorMachine:
 
     def _advance_main(self, context: Context) -> list[Effect]:
         """Continue the transition, or request a new plan if it is out of date."""
-        if self._attributes.is_due(context.now):
+        if self._switchovers.needs_plan:
+            self._attributes.end_delay(self._main_state(context))
+            self._dirty = True
+        elif self._attributes.is_due(context.now):
             self._dirty |= self._attributes.end_delay(self._main_state(context))
         if self._dirty:
             if self._planning is not None or self._refusals.holds(context.now):
@@ -456,7 +484,8 @@ class CoordinatorMachine:
         view = context.state.view(has_quorum=True, now_wall=context.wall)
         view = self._remotes.main_input(context.state, view)
         self._planned_from = view
-        view = self._attributes.state_for_planning(view)
+        self._planned_with = self._attributes.state_for_planning(view)
+        view = self._switchovers.state_for_planning(self._planned_with)
         name = f"{self._term}-{self._plan_id}"
         return Plan(correlation_id=self._plan_id, state=view, transition=name)
 

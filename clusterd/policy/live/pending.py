@@ -129,6 +129,8 @@ def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:
             continue
         name = history_name(history.instance)
         for operation in history.pending:
+            if operation.only_scores:
+                continue  # No action depends on its result.
             leaf = known.get((name, node))
             yield PendingOperation(operation=operation, leaf=leaf, node=node)
 

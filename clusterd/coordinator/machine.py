@@ -41,7 +41,7 @@ from clusterd.model.names import NodeName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
-from clusterd.model.transition import Action, ActionKind, Transition
+from clusterd.model.transition import Action, ActionKind, Transition, Verb
 from clusterd.state.command import (
     Backoff,
     ClearHold,
@@ -273,7 +273,7 @@ class CoordinatorMachine:
         transition = self._remotes.batch_planned(name, transition, state, wall)
         effects = self._dispatch_retries(transition, context)
         if transition.actions:
-            effects.append(_transition_note(name, transition))
+            effects.append(_transition_note(name, transition, state))
         return [*effects, *self._advance(context)]
 
     def _execute(
@@ -500,7 +500,8 @@ class CoordinatorMachine:
         decisions = tuple(decisions_of(progress.transition)) if is_announced else ()
         effects, intend = self._dispatch(context, progress, actions, decisions)
         if is_announced:
-            effects.insert(0, _transition_note(progress.name, progress.transition))
+            note = _transition_note(progress.name, progress.transition, context.state)
+            effects.insert(0, note)
         if intend.operations or intend.cancels or is_announced:
             progress.proposed(context.now)
             effects.append(Propose(command=intend))
@@ -535,6 +536,8 @@ class CoordinatorMachine:
                 case _:
                     operations.append(self._dispatch_action(progress, action, context))
         is_format_3 = context.state.format >= FORMAT_3
+        if is_format_3:  # Earlier formats keep the operation only in the text.
+            decisions = tuple(_as_carried_out(e, context.state) for e in decisions)
         return effects, Intend(
             operations=tuple(operations),
             cancels=tuple(cancels),
@@ -581,8 +584,24 @@ class CoordinatorMachine:
         return effects
 
 
-def _transition_note(name: str, transition: Transition) -> LogNote:
-    changes = [each.text for each in decisions_of(transition)]
+def _as_carried_out(decision: Decision, state: Replicated) -> Decision:
+    """Reword the fencing of a lost node, for which a transition only waits.
+
+    If a device is used, that has history entries of its own.
+    """
+    if decision.operation != Verb.FENCE.value:
+        return decision
+    member = state.member(NodeName(decision.subjects[0]))
+    if member is None or member.state is MemberState.ONLINE:
+        return decision
+    text = f"wait for the lease of {member.name} to end"
+    if state.configuration.has_fencing:
+        text += ", or for its fencing"
+    return replace(decision, text=f"{text}: it may still be running resources")
+
+
+def _transition_note(name: str, transition: Transition, state: Replicated) -> LogNote:
+    changes = [_as_carried_out(each, state).text for each in decisions_of(transition)]
     if len(changes) > LOGGED_CHANGES_MAX:
         changes[LOGGED_CHANGES_MAX:] = [f"and {len(changes) - LOGGED_CHANGES_MAX} more"]
     lines = "; ".join(changes)

@@ -127,7 +127,7 @@ def test_outdated_plans_do_not_fill_the_history_while_a_node_is_not_released() -
     while len(site.requests) < 8:
         assert site.step()
 
-    assert sum("fence n2" in each.text for each in site.log.state.history) <= 1
+    assert sum(each.operation == "fence" for each in site.log.state.history) <= 1
 
 
 def test_remote_member_recovers_despite_a_configuration_during_every_plan() -> None:

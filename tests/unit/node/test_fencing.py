@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
@@ -16,7 +18,7 @@ from clusterd.safety.timing import FAST
 from clusterd.state.command import Release as Free
 from clusterd.state.command import SetHold, StartFencing
 from clusterd.state.reply import Accepted
-from tests.unit.node.harness import N1, WALL, World, one_vip, three
+from tests.unit.node.harness import N1, WALL, World, one_vip, three, three_with_vip
 
 SWITCH = Primitive(
     name=ResourceName("ipmi"),
@@ -390,3 +392,22 @@ def test_no_node_is_fenced_after_a_total_network_outage() -> None:
 
     assert _acting(world) == []
     assert len(world.holders()) == 1
+
+
+@pytest.mark.parametrize("has_device", [False, True])
+def test_decision_for_a_lost_node_says_what_it_waits_for(*, has_device: bool) -> None:
+    world = _site() if has_device else three_with_vip()
+    world.switch = lambda _: None
+    (holder,) = world.holders()
+    world.cut.add(holder)
+
+    world.until(lambda: any(each != holder for each in world.holders()))
+
+    history = world.state(world.leader()).history
+    decided = next(e for e in history if (e.kind, e.operation) == ("decided", "fence"))
+    assert decided.subjects == (holder,)
+    assert decided.text.startswith(f"wait for the lease of {holder} to end")
+    assert ("fencing" in decided.text) == has_device
+    logged = [note.text for _, _, note in world.notes if note.name == "transition"]
+    assert any(each.startswith(decided.text) for each in logged)
+    assert not any(f"fence {holder}" in each for each in logged)

@@ -73,10 +73,16 @@ def _credit(text: str, separator: str, author: str) -> str:
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
     """Return the incident's decisions and further failures, without their reasons."""
     entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
-    decided = [
-        describe_change(entry_operation(each), entry_subjects(each))
+    # For a lost node, `fence` only waits; a real fencing is an incident of its own.
+    waits = [("fence", [e["node"]]) for e in entries if e["kind"] == "node-lost"]
+    changes = (
+        (entry_operation(each), entry_subjects(each))
         for each in entries
         if each["kind"] == "decided"
+    )
+    decided = [
+        f"wait for {each[1][0]}" if each in waits else describe_change(*each)
+        for each in changes
     ]
     failed = [
         f"{each['node']} is lost" if each["kind"] == "node-lost" else each["text"]

@@ -40,6 +40,10 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         def moved():
             site.await_whole()
             assert (site.primary().name, site.result().lost) == ("n2", 0)
+            history = shell(n1, "clusterctl history")
+            assert history.count("demote postgres") == 1, history
+            lose_quorum(site)
+            assert (site.primary().name, site.result().lost) == ("n2", 0)
 
         def replica_returns():
             site.await_service()
@@ -71,6 +75,27 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         }
         follow(section(PAGE), hosts.hosts, hooks)
         remove_the_running_database(site)
+
+
+def lose_quorum(site):
+    """Check that the killed servers are recovered, although one failure bans a node."""
+    primary = site.primary()
+    early, late = site.others(primary)
+    hosts = (primary, early, late)
+    update = "clusterctl resource update postgres --yes --meta migration-threshold="
+    shell(primary, f"{update}1")
+    for host in hosts:
+        host.cut_off()
+    for host in hosts:
+        shell(host, "while pgrep -x postgres; do sleep 0.5; done")
+    # Both replicas together could fail over before the primary is admitted.
+    primary.reconnect()
+    early.reconnect()
+    site.await_service()
+    late.reconnect()
+    site.await_whole()
+    assert "not counted" in shell(primary, "clusterctl history -o json")
+    shell(primary, update)
 
 
 def fall_behind(site, replica):

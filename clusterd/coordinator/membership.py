@@ -346,11 +346,8 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     ):
         return None
     if own:
-        return (
-            _admit(context, member, context.membership.boot)
-            if context.membership.boot
-            else None
-        )
+        is_due = membership.boot and not _are_others_returning(context)
+        return _admit(context, member, membership.boot) if is_due else None
     peer = context.membership.peers.get(member.name)
     is_new = member.state is MemberState.PENDING
     steady = 0.0 if is_new else context.timing_of(member).loss
@@ -361,6 +358,22 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     if not is_new and _is_eviction_near(context):
         return None
     return _admit(context, member, peer.boot) if _follows_log(context, member) else None
+
+
+def _are_others_returning(context: Context) -> bool:
+    """Tell whether another member will be admitted within the loss timeout.
+
+    After a gap on all links, the coordinator would otherwise be alone for a moment,
+    and get every resource and promoted role.
+    """
+    peers, loss = context.membership.peers, context.timing.loss
+    return any(
+        is_reachable(context, each)
+        and context.now - peers.get(each.name).heard_since < loss
+        for each in context.state.full_members
+        if each.state in (MemberState.LOST, MemberState.OFFLINE)
+        and each.name != context.node
+    )
 
 
 def _is_eviction_near(context: Context) -> bool:

@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 from dataclasses import replace
+from itertools import islice
 from pathlib import Path
 
 import pytest
@@ -168,13 +169,17 @@ def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
 def test_simulated_cluster_keeps_to_the_released_format(release, theme, is_wanted):
     drawn = (draw(seed, 3, theme) for seed in range(5000))
     capped = (replace(e, format=min(e.format, LATEST.format)) for e in drawn)
-    scenario = next(e for e in capped if e.format == release.format and is_wanted(e))
-    codec = CheckingCodec(release)
+    wanted = (e for e in capped if e.format == release.format and is_wanted(e))
+    for scenario in islice(wanted, 5):  # Not every run loses a node.
+        codec = CheckingCodec(release)
 
-    def build(settings, _, *rest, **named):
-        return NodeMachine(settings, codec, *rest, **named)
+        def build(settings, _, *rest, codec=codec, **named):
+            return NodeMachine(settings, codec, *rest, **named)
 
-    verdict = run_scenario(replace(scenario, snapshot_every=20), Product(build=build))
+        product = Product(build=build)
+        verdict = run_scenario(replace(scenario, snapshot_every=20), product)
+        if codec.violations or "Evict" in codec.commands:
+            break
 
     assert codec.violations == set()
     assert codec.snapshots > 0, verdict.violation

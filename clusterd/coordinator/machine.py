@@ -248,7 +248,8 @@ class CoordinatorMachine:
     def _check_switchovers(self, context: Context) -> list[Effect]:
         """Dispatch the monitors for which the latest plan has kept a primary."""
         assign_id = partial(self._assign_id, context=context)
-        monitors = self._switchovers.begin(self._main_state(context), assign_id)
+        main = self._main_state(context)
+        monitors = self._switchovers.begin(main, assign_id, context.now)
         self._dirty |= self._switchovers.needs_plan
         if not monitors:
             return []
@@ -357,6 +358,7 @@ class CoordinatorMachine:
             self._recheck_wall = None
             self._dirty = True
             self._refusals.state_changed()
+        self._switchovers.drop_lost_proposals(context.now)
         self._remotes.poll(context.state, context.now, context.wall)
         self._wake = self._next_wake(context)
         return [*effects, *self._advance(context)]

@@ -12,6 +12,7 @@ they demote it nevertheless, the scores are not the cause, and nothing waits.
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.coordinator.progress import COMMIT_TIMEOUT
 from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.cluster import ClusterState
@@ -37,7 +38,8 @@ class SwitchoverChecks:
     def __init__(self) -> None:
         self._held: dict[ResourceName, list[Operation]] = {}
         """By clone, the operations to wait for; empty until they are dispatched."""
-        self._uncommitted: set[str] = set()
+        self._uncommitted: dict[str, float] = {}
+        """By operation id, when an extra monitor was proposed."""
         self._confirmed: set[ResourceName] = set()
         """The clones whose scores count, until they are demoted or no plan wants it."""
         self._raised: set[ResourceName] = set()
@@ -71,7 +73,10 @@ class SwitchoverChecks:
         return is_accepted
 
     def begin(
-        self, state: ClusterState, assign_id: Callable[[Operation], Operation]
+        self,
+        state: ClusterState,
+        assign_id: Callable[[Operation], Operation],
+        now: float,
     ) -> list[Operation]:
         """Return the extra monitors to dispatch, once a plan has been accepted."""
         monitors: list[Operation] = []
@@ -83,19 +88,29 @@ class SwitchoverChecks:
             if not self._held[name]:
                 self._confirm(name)
             monitors += new
-        self._uncommitted.update(each.operation_id for each in monitors)
+        self._uncommitted.update((each.operation_id, now) for each in monitors)
         return monitors
 
     def applied(self, command: Command, state: Replicated) -> None:
         """Confirm the scores of the clones whose awaited operations have all ended."""
         if isinstance(command, Intend):
-            self._uncommitted -= {each.operation_id for each in command.operations}
+            for each in command.operations:
+                self._uncommitted.pop(each.operation_id, None)
             self._confirmed -= {
                 each.clone for each in command.operations if each.operation == "demote"
             }
         for name, awaited in list(self._held.items()):
             if awaited and not any(self._is_pending(each, state) for each in awaited):
                 self._confirm(name)
+
+    def drop_lost_proposals(self, now: float) -> None:
+        """End the holds whose monitors were never committed; a plan renews them."""
+        lost = {k for k, at in self._uncommitted.items() if now - at >= COMMIT_TIMEOUT}
+        for name, awaited in list(self._held.items()):
+            if any(each.operation_id in lost for each in awaited):
+                del self._held[name]
+        for operation_id in lost:
+            del self._uncommitted[operation_id]
 
     @property
     def needs_plan(self) -> bool:

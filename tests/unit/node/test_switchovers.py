@@ -2,6 +2,7 @@
 
 import pytest
 
+from clusterd.coordinator.progress import COMMIT_TIMEOUT
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.status import Hold, HoldKind
@@ -221,6 +222,18 @@ def test_scores_below_that_of_the_primary_cause_no_extra_monitor():
     score(world, N2, 1000)
 
     assert all("@" in each.run for _, each in calls(world, "monitor"))
+
+
+def test_extra_monitor_is_proposed_again_if_its_proposal_is_lost(monkeypatch):
+    world = promoted_on_n1(PLAIN)
+    coordinator = world.machine(world.leader())._coordinator
+    check = coordinator._check_switchovers
+    with monkeypatch.context() as patch:
+        patch.setattr(coordinator, "_check_switchovers", lambda e: check(e)[:0])
+        score(world, N2, 1000)
+    assert primaries(world) == [N1]
+
+    world.until(lambda: primaries(world) == [N2], within=COMMIT_TIMEOUT)
 
 
 def test_format_3_has_no_extra_monitor(monkeypatch):

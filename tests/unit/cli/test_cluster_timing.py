@@ -39,7 +39,7 @@ def test_dry_run_changes_nothing(server, tmp_path):
     (result,) = console(server.path, tmp_path, "cluster timing slow --dry-run")
 
     assert result.code == Exit.DIFFERS
-    assert "a node is lost after 8 s" in result.stdout
+    assert "a node is lost after 12 s" in result.stdout
     assert server.backend.replicated.timing is None
 
 

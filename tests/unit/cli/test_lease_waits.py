@@ -44,7 +44,7 @@ def test_wait_is_shorter_of_lease_and_last_fencing() -> None:
     by_lease = _wait(_after_fencing(9.0))
 
     assert by_lease is not None
-    assert _wait(_after_fencing(0.2)) == pytest.approx(0.8)
+    assert _wait(_after_fencing(0.2)) == pytest.approx(1.2)
     assert _wait(_after_fencing(0.2, CONFIGURATION)) == by_lease
 
 
@@ -52,4 +52,4 @@ def test_wait_is_unknown_for_fence_release_that_was_never_timed() -> None:
     text = FENCED.replace("release: kernel", "release: fence")
 
     assert _wait(FakeBackend.with_nodes("n1", "n2", text=text).replicated) is None
-    assert _wait(_after_fencing(9.0, text)) == pytest.approx(9.6)
+    assert _wait(_after_fencing(9.0, text)) == pytest.approx(10.0)

@@ -52,8 +52,8 @@ class Clusterd:
     def is_ready(self, host):
         """Tell whether it is idle, and could fail over. Failures are cleared first."""
         status = json.loads(shell(host, "clusterctl status -o json"))
-        # After three faults within five minutes, a link counts as flapping.
-        kinds = {e["kind"] for e in status["problems"] if "flapping" not in e["text"]}
+        # A link is reported for up to five minutes after a fault.
+        kinds = {each["kind"] for each in status["problems"]} - {"link-impaired"}
         if kinds == {"earlier-failure"}:
             shell(host, "clusterctl cleanup")
         return status["activity"] == "stable" and not kinds

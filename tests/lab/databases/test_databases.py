@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 
 import pytest
 
@@ -19,6 +20,7 @@ pytestmark = [
     pytest.mark.usefixtures("systemd"),
 ]
 
+IS_FROZEN = "grep -q clusterd-frozen /proc/$(pgrep -ox postgres)/cgroup"
 SLOW_LINK = """
 table inet slow {
     chain input {
@@ -42,6 +44,7 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             assert (site.primary().name, site.result().lost) == ("n2", 0)
             history = shell(n1, "clusterctl history")
             assert history.count("demote postgres") == 1, history
+            survive_a_gap(site)
             lose_quorum(site)
             assert (site.primary().name, site.result().lost) == ("n2", 0)
 
@@ -77,6 +80,16 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         remove_the_running_database(site)
 
 
+def survive_a_gap(site):
+    """Check that a gap beyond the lease restarts no server."""
+    hosts, primary = site.hosts, site.primary()
+    before = hosts.on_all("pgrep -ox postgres")
+    hosts.rack.switch.start_gap(hosts.rack.hosts, 5.0)
+    time.sleep(5.0)
+    site.await_service()
+    assert (site.primary(), hosts.on_all("pgrep -ox postgres")) == (primary, before)
+
+
 def lose_quorum(site):
     """Check that the killed servers are recovered, although one failure bans a node."""
     primary = site.primary()
@@ -86,6 +99,10 @@ def lose_quorum(site):
     shell(primary, f"{update}1")
     for host in hosts:
         host.cut_off()
+    for host in hosts:  # The next guard kills what is frozen.
+        shell(
+            host, f"until {IS_FROZEN}; do sleep 0.2; done; pkill -f '[c]lusterd.guard'"
+        )
     for host in hosts:
         shell(host, "while pgrep -x postgres; do sleep 0.5; done")
     # Both replicas together could fail over before the primary is admitted.

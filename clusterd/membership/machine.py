@@ -302,6 +302,7 @@ class MembershipMachine(Renewals):
             for observer in heard
             for subject in heard
             if self.peers.get(observer).heard.get(subject, 0.0) > 2 * loss
+            and now - self.peers.get(subject).heard_since > 2 * loss  # Not just back.
         )
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:

@@ -112,7 +112,8 @@ class LocalDaemon:
     def bootstrap(self) -> None:
         """Bootstrap a one-node cluster and wait for its coordinator."""
         words = ("--cluster", "demo", "--name", self.name, "--address", self.address)
-        self.must("cluster", "init", *words)
+        timing = "fast" if os.geteuid() == 0 else "default"  # By real-time priority.
+        self.must("cluster", "init", *words, "--timing", timing)
         self.wait("a coordinator", lambda: self.status()["coordinator"] is not None)
 
     def join(self, token: str, name: str | None = None) -> CompletedProcess[str]:

@@ -44,7 +44,7 @@ def _commit_large_entry(cluster: Cluster, _: Host) -> None:
 
 
 def _says(cluster: Cluster, node: Host, text: str) -> bool:
-    return text in cluster.ctl(node, "status", check=False).stdout
+    return text in " ".join(cluster.ctl(node, "status", check=False).stdout.split())
 
 
 @pytest.mark.parametrize(

@@ -77,6 +77,11 @@ def test_rollout_takes_one_instance_at_a_time_and_halts(tmp_path: Path) -> None:
         assert serving("--port=8080") == [[], *updated[1:]]
         assert cluster.status_of(first)["health"] == "DEGRADED"
 
+        def has_long_pause() -> bool:
+            return sum(e["kind"] == "failed" for e in cluster.history(0.0)) >= 4
+
+        # A retry that fails during the rollback would fail its `--wait`.
+        cluster.wait("a long pause between the retries", has_long_pause, 60.0)
         cluster.ctl(last, "config", "rollback", "2", "--wait", timeout=90.0)
         assert serving("--port=8080")[1:] == updated[1:]
         assert all(serving("--port=8080"))

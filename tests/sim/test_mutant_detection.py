@@ -53,6 +53,8 @@ def _first_conviction(name: str) -> RunResult | None:
             pytest.param(mutant, {invariant}, marks=pytest.mark.long)
             for mutant, invariant in (
                 ("trusts-stop-action", "at-most-one"),
+                ("thaws-too-late", "at-most-one"),
+                ("resumes-evicted-session", "at-most-one"),
                 ("promotes-former-primary", "outdated-stays-replica"),
                 ("promotes-best-running-replica", "keeps-commits"),
                 ("lists-no-waits", "waits-are-listed"),

@@ -89,8 +89,7 @@ class StalledMember:
             text = f"{victim.name} is online again, but lacks the entry that evicted it"
             raise InvariantError("no-log-no-lease", text)
         key = (leader, leader.state.term, member.session, victim.daemon)
-        histories = leader.state.status.histories_on(victim.name)
-        if not victim.is_remote and not any(each.pending for each in histories):
+        if not self._needs_log(leader):
             self._online = (None, now)
         elif key != self._online[0]:
             self._online = (key, now)
@@ -99,6 +98,14 @@ class StalledMember:
                 f"{victim.name} {self._kind.value}, but is online after {lasted:.0f} s"
             )
             raise InvariantError("no-log-no-lease", text)
+
+    def _needs_log(self, leader: NodeMachine) -> bool:
+        """Tell whether an operation waits for the victim, or its voters are old."""
+        own = self._victim.machine
+        if self._victim.is_remote or own is None:
+            return True
+        histories = leader.state.status.histories_on(self._victim.name)
+        return own.voters != leader.voters or any(each.pending for each in histories)
 
     def _able_leader(self) -> NodeMachine | None:
         """Return the coordinator, if it has a majority without the victim."""

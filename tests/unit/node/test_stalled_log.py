@@ -162,6 +162,25 @@ def test_member_that_only_a_witness_hears_is_evicted_only_for_a_failure() -> Non
     world.until(lambda: world.holders() == [N1], BOUND + 13.0)
 
 
+@pytest.mark.parametrize("passes", [_no_inbound, _only_small])
+def test_member_without_log_is_evicted_when_the_voters_change(passes: Filter) -> None:
+    """It would count a majority of the former voters for its lease."""
+    world = _on_n3()
+    world.passes = passes
+    _write(world)
+    world.run(2 * BOUND)
+    assert (world.holders(), _member(world).state) == ([N3], MemberState.ONLINE)
+
+    for name in ("n4", "n5"):
+        world.join(NodeName(name), through=N1)
+    world.until(lambda: world.machine(N1).voters != world.machine(N3).voters)
+    assert not any(each.pending for each in world.state(N1).status.histories_on(N3))
+
+    world.until(lambda: _member(world).state is not MemberState.ONLINE, BOUND)
+    assert _member(world).reason.startswith("no Raft log replication")
+    world.until(lambda: world.holders() not in ([], [N3]), 3.0)
+
+
 def test_new_leader_does_not_readmit_a_member_without_log() -> None:
     world = _on_n3()
     world.join(NodeName("n4"), through=N1)

@@ -4,6 +4,7 @@ from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
+from clusterd.state.formats import FORMAT
 from tests.unit.node.harness import N1, three
 
 ECHO = AgentMetadata(
@@ -35,9 +36,9 @@ def loaded(text):
     return expand_clones(expand_bundles(found.configuration), nodes=3)
 
 
-def running(text):
+def running(text, log_format=FORMAT):
     """Return a settled cluster of three with this configuration."""
-    world = three()
+    world = three(log_format=log_format)
     apply(world, text)
     return world
 

@@ -229,8 +229,9 @@ class Computer:
 class World:
     """The machines, the network between them and the clock."""
 
-    def __init__(self, timing: Timing = FAST) -> None:
+    def __init__(self, timing: Timing = FAST, log_format: int = FORMAT) -> None:
         self.timing = timing
+        self._log_format = log_format
         self.now = 100.0
         self.computers: dict[NodeName, Computer] = {}
         self.cut: set[NodeName] = set()
@@ -267,7 +268,7 @@ class World:
             address=f"{name}:7447",
             raft_id=1,
             wall=WALL,
-            format=FORMAT,
+            format=self._log_format,
         )
         state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
         computer = self._computer(name, 1, {})
@@ -591,9 +592,9 @@ class World:
         return computer
 
 
-def three(*, has_filter: bool = False) -> World:
+def three(*, has_filter: bool = False, log_format: int = FORMAT) -> World:
     """Return a settled cluster of three without resources."""
-    world = World()
+    world = World(log_format=log_format)
     world.bootstrap(N1, has_filter=has_filter)
     world.run(2.0)
     for name in (N2, N3):

@@ -16,7 +16,6 @@ from clusterd.state.command import Audit, Configure, RemoveMember, SetHold
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.reply import Accepted, Refused
 from clusterd.views.health import status_check
-from tests.unit.node import harness
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
 from tests.unit.node.test_status_without_quorum import _status
 from tests.unit.node.test_two_node import TOKEN, _lose, _other, _two, _vouched
@@ -324,9 +323,8 @@ def test_takeover_that_a_power_cut_undid_ends_the_report() -> None:
     assert _kinds(world, N1) == ["no-failover"]
 
 
-def test_nothing_new_is_stored_or_sent_before_log_format_4(monkeypatch) -> None:
-    monkeypatch.setattr(harness, "FORMAT", FORMAT_3)
-    world = _two(with_switch=False)
+def test_nothing_new_is_stored_or_sent_before_log_format_4() -> None:
+    world = _two(with_switch=False, log_format=FORMAT_3)
 
     for survivor in PAIR:
         _take_over_and_return(world, survivor)

@@ -10,7 +10,6 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, ClearHold, Release, Restart, SetHold
 from clusterd.state.formats import FORMAT_3
-from tests.unit.node import harness
 from tests.unit.node.configured import apply, running
 from tests.unit.node.harness import N1, N2, N3, WALL, one_vip
 from tests.unit.node.remote.site import R1, Site, placed
@@ -248,9 +247,8 @@ def test_kills_of_removed_resources_are_not_kept():
     assert world.state(N3).status.killed == {}
 
 
-def test_format_3_records_no_kills(monkeypatch):
-    monkeypatch.setattr(harness, "FORMAT", FORMAT_3)
-    world = running(APP)
+def test_format_3_records_no_kills():
+    world = running(APP, FORMAT_3)
 
     lose_quorum(world, N2)
 

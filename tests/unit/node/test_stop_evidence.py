@@ -8,9 +8,8 @@ from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
 from clusterd.state.formats import FORMAT_3
-from tests.unit.node import harness
 from tests.unit.node.configured import apply, running
-from tests.unit.node.harness import N1, N2, N3, one_vip
+from tests.unit.node.harness import N1, N2, N3, one_vip, three
 from tests.unit.node.remote.site import R1, Site, placed
 
 APP = """
@@ -48,9 +47,8 @@ def test_leftovers_on_a_remote_member_reach_the_log():
     assert result.leftovers == ("a [2J",) * 8
 
 
-def test_format_3_has_no_leftovers(monkeypatch):
-    monkeypatch.setattr(harness, "FORMAT", FORMAT_3)
-    world = running(APP.format(more=""))
+def test_format_3_has_no_leftovers():
+    world = running(APP.format(more=""), FORMAT_3)
 
     assert failed_stop(world, N1, "app", status=1, leftovers=()).leftovers is None
 
@@ -72,7 +70,7 @@ def test_stop_that_reports_a_degraded_resource_has_failed(status):
     "monitor", ["{interval: 1s}", "{interval: 1s, enabled: false}"]
 )
 def test_monitor_without_a_known_process_changes_the_guards_rule(monitor):
-    world = harness.three()
+    world = three()
     computer = world.computers[N1]
     computer.evidence = Release.PROCESS
     apply(world, APP.format(more=f"operations: {{monitor: {monitor}}}"))

@@ -8,15 +8,15 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetAttributes, SetHold
 from clusterd.state.formats import FORMAT_3
-from tests.unit.node import harness
-from tests.unit.node.configured import calls
-from tests.unit.node.harness import N1, N2, N3
+from tests.unit.node.configured import apply, calls
+from tests.unit.node.harness import N1, N2, N3, three
 from tests.unit.node.test_promotions import (
     GROUP,
     PLAIN,
     database,
     power_off,
     primaries,
+    rate,
     request_move,
 )
 
@@ -236,9 +236,11 @@ def test_extra_monitor_is_proposed_again_if_its_proposal_is_lost(monkeypatch):
     world.until(lambda: primaries(world) == [N2], within=COMMIT_TIMEOUT)
 
 
-def test_format_3_has_no_extra_monitor(monkeypatch):
-    monkeypatch.setattr(harness, "FORMAT", FORMAT_3)
-    world = promoted_on_n1()
+def test_format_3_has_no_extra_monitor():
+    world = three(log_format=FORMAT_3)
+    rate(world, n1=1)
+    apply(world, WITH_ADDRESS)
+    assert primaries(world) == [N1]
     begin_monitor(world, N1)
 
     score(world, N2, 1000)

@@ -23,6 +23,7 @@ from clusterd.state.command import (
     StartFencing,
 )
 from clusterd.state.command import Release as Released
+from clusterd.state.formats import FORMAT
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip
 from tests.unit.node.test_fencing import SWITCH
@@ -30,9 +31,14 @@ from tests.unit.node.test_fencing import SWITCH
 TOKEN = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
 
 
-def _two(*, with_switch: bool = True, release: Release = Release.KERNEL) -> World:
+def _two(
+    *,
+    with_switch: bool = True,
+    release: Release = Release.KERNEL,
+    log_format: int = FORMAT,
+) -> World:
     """Return two nodes; the VIP runs on one of them."""
-    world = World()
+    world = World(log_format=log_format)
     world.bootstrap(N1)
     world.run(2.0)
     world.join(N2, through=N1)

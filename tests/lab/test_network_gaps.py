@@ -3,7 +3,9 @@
 The observer is one file, to which each process appends its name, host and PID.
 """
 
+import contextlib
 import json
+import shutil
 import time
 from itertools import groupby
 
@@ -16,6 +18,8 @@ from scripts.lab.switch import paths_among
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
 from scripts.lab.waiting import wait_until
+from tests.compat.release import LATEST, released_package
+from tests.lab.debian import clusterd_package
 from tests.lab.howto.debian_cluster import debian_cluster
 from tests.lab.howto.page import TIMEOUT, shell
 
@@ -30,6 +34,11 @@ while os.write(os.open("/lab/journal", os.O_WRONLY | os.O_APPEND), line):
     time.sleep(0.05)
 """
 UNIT = "[Service]\nExecStart=/lab/writer unit\nExecReload=/bin/kill -HUP $MAINPID\n"
+USE_OLD_PACKAGE = """
+systemctl disable --now clusterd clusterd-drain
+rm -rf /etc/systemd/system/clusterd* /usr/bin/cluster[dc]* /var/lib/clusterd
+dpkg --install /lab/old.deb
+"""
 WRITERS = ("unit", "process")
 CONFIGURATION = {
     "resources": {
@@ -75,6 +84,36 @@ class Site:
 
         wait_until("both writers", have_written, timeout=TIMEOUT)
 
+    def begin(self):
+        """Wait until all is well, and forget the earlier writers."""
+        self.await_health()
+        self.journal.write_text("")
+        self.await_writes()
+
+    def cut_off_holder(self):
+        """Wait for the successors; return the directory in /proc of the former unit."""
+        (unit,) = self.writers("unit")
+        former = self.cluster.holder()
+        former.cut_off()
+        wait_until(
+            "the successors",
+            lambda: all(len(self.writers(each)) > 1 for each in WRITERS),
+            timeout=TIMEOUT,
+        )
+        return former.path(f"/proc/{unit.split()[-1]}")
+
+    def kill_guard(self, host, process):
+        """Check that the next guard kills a frozen process."""
+        assert "clusterd-frozen" in (process / "cgroup").read_text()
+        shell(host, "pkill -KILL -f '[c]lusterd.guard'")
+        wait_until("the kill", lambda: not process.exists())
+
+    def reconnect(self, former):
+        """Check that the former writers have not written since their successors."""
+        former.reconnect()
+        self.await_health()
+        assert [len(self.writers(each)) for each in WRITERS] == [2, 2]
+
     def gap(self, hosts, seconds):
         """Check that a gap restarts nothing; return the time without an address."""
         holder, since = self.cluster.holder(), boot_now()
@@ -92,9 +131,10 @@ class Site:
         return shell(self.hosts[0], "clusterctl history -o json").count('"node-lost"')
 
 
-@pytest.fixture(scope="module")
-def running(tmp_path_factory):
-    with debian_cluster(tmp_path_factory.mktemp("gaps")) as cluster:
+@contextlib.contextmanager
+def running_site(directory, packages=None):
+    """Run the writers; with `packages`, under the one that is named `old`."""
+    with debian_cluster(directory) as cluster:
         site, shared = Site(cluster), cluster.rack.shared
         site.journal.touch()
         (shared / "writer").write_text(WRITER)
@@ -102,17 +142,70 @@ def running(tmp_path_factory):
         (shared / "writer.service").write_text(UNIT)
         (shared / "cluster.yaml").write_text(yaml.safe_dump(CONFIGURATION))
         cluster.on_all("cp /lab/writer.service /etc/systemd/system")
-        form_on_rack(site.hosts, "--cluster=gaps")
+        for name, file in (packages or {}).items():
+            shutil.copy(file, shared / f"{name}.deb")
+        if packages:
+            cluster.on_all(USE_OLD_PACKAGE)
+            form_on_rack(site.hosts, "--cluster=gaps", "--timing=default")
+        else:  # A join must survive a path with a smaller MTU too.
+            heal = site.switch.limit_mtu(paths_among(site.hosts), 1280)
+            form_on_rack(site.hosts, "--cluster=gaps")
+            heal()
         shell(site.hosts[0], "clusterctl config apply /lab/cluster.yaml --yes --wait")
+        yield site
+
+
+@pytest.fixture(scope="module")
+def running(tmp_path_factory):
+    with running_site(tmp_path_factory.mktemp("gaps")) as site:
         yield site
 
 
 @pytest.fixture
 def site(running):
-    running.await_health()
-    running.journal.write_text("")
-    running.await_writes()
+    running.begin()
     return running
+
+
+@pytest.mark.long
+def test_released_daemon_or_guard_never_lets_a_frozen_process_run_again(tmp_path):
+    """The other two nodes run the release. This is first, to have one lab at a time."""
+    packages = {"old": released_package(LATEST), "new": clusterd_package(tmp_path)}
+    with running_site(tmp_path / "rack", packages) as site:
+        host = site.hosts[1]
+
+        def use(package, *processes):
+            shell(host, f"dpkg --install /lab/{package}.deb")
+            for each in processes:
+                shell(host, f"clusterctl node reload --process {each}")
+            if site.cluster.holder() is not host:
+                shell(host, f"clusterctl move all {host.name} --yes --wait")
+            site.begin()
+
+        site.begin()
+        use("new", "daemon")
+        assert not site.cut_off_holder().exists()
+        site.reconnect(host)
+
+        use("new", "guard", "runner")
+        use("old", "daemon")
+        assert not site.cut_off_holder().exists()
+        site.reconnect(host)
+
+        use("new", "daemon")
+        use("old")
+        site.kill_guard(host, site.cut_off_holder())
+        site.reconnect(host)
+
+        # The released voters may evict it, or grant the renewal that thaws.
+        use("new", "guard")
+        site.switch.start_gap(site.hosts, 2 * DEFAULT.lease)
+        time.sleep(3 * DEFAULT.lease)
+        site.await_writes()
+        site.await_health()
+        for each in map(site.writers, WRITERS):
+            assert len(each) == len(set(each)), each
+        assert site.cluster.holders.overlap_seconds(0.0) == 0
 
 
 def test_short_gap_of_the_holder_interrupts_nothing(site):
@@ -133,20 +226,9 @@ def test_long_gap_with_a_small_mtu_only_freezes_the_resources(site, has_udp):
 
 def test_frozen_processes_never_run_again_after_a_takeover(site):
     former = site.cluster.holder()
-    (unit,) = site.writers("unit")
-    pid = unit.split()[-1]
 
-    former.cut_off()
-    wait_until(
-        "the successors",
-        lambda: all(len(site.writers(each)) > 1 for each in WRITERS),
-        timeout=TIMEOUT,
-    )
-    assert "clusterd-frozen" in shell(former, f"cat /proc/{pid}/cgroup")
+    process = site.cut_off_holder()
     shell(former, "systemctl reload writer; systemctl thaw writer")
-    shell(former, "pkill -KILL -f '[c]lusterd.guard'")
-    wait_until("the kill", lambda: not former.path(f"/proc/{pid}").exists())
-    former.reconnect()
-    site.await_health()
+    site.kill_guard(former, process)
 
-    assert [len(site.writers(each)) for each in WRITERS] == [2, 2]
+    site.reconnect(former)

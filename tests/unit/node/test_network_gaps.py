@@ -11,6 +11,7 @@ from clusterd.model.resource import Primitive, Release
 from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.timing import FAST, FROZEN_MAX, PROFILES
 from tests.unit.node.harness import N1, N2, N3, World, one_vip, three_with_vip
+from tests.unit.node.test_two_node import _other, _two, _vouched
 
 
 def _sessions(world):
@@ -69,8 +70,8 @@ class FreezingGuards:
                     world._queue.append((name, report))
 
 
-def _freezing(release=Release.KERNEL):
-    world = three_with_vip()
+def _freezing(release=Release.KERNEL, world=None):
+    world = world or three_with_vip()
     for computer in world.computers.values():
         computer.evidence = release
     world.configure(N1, replace(one_vip(), resources=()))
@@ -95,6 +96,37 @@ def test_long_gap_on_all_links_evicts_nobody_and_runs_no_monitor():
 
     assert (guards.frozen, _sessions(world)) == (set(), before)
     assert [each.action for each in executed] == ["monitor"]
+
+
+def test_two_voters_without_a_fence_device_resume_after_a_long_gap():
+    world, guards = _freezing(world=_two(with_switch=False))
+    holders, before = world.holders(), _sessions(world)
+
+    _gap(world, [N1], 20.0)
+    assert guards.frozen == {N1, N2}
+    world.run(5.0)
+
+    assert (guards.frozen, _sessions(world)) == (set(), before)
+    assert world.holders() == holders
+
+
+def test_frozen_voter_of_two_does_not_resume_after_a_takeover():
+    """The operator wrongly confirms that it is off."""
+    world, guards = _freezing(world=_two(with_switch=False))
+    (holder,) = world.holders()
+    survivor, leases = _other(holder), world.computers[holder].leases
+    world.split = True
+    world.run(3.0)
+    assert holder in guards.frozen
+
+    world.request(survivor, _vouched(world, holder))
+    world.until(lambda: survivor in world.holders())
+    session = leases[-1].session
+    world.split = False
+    world.run(5.0)
+
+    assert not any(each.resumes and each.session == session for each in leases)
+    assert world.holders() == [survivor]
 
 
 def test_evicted_node_does_not_resume():

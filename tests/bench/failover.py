@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from statistics import median
 
 from clusterd.safety.lease import takeover_wait
-from clusterd.safety.timing import BOUNDS, FAST, FASTEST, ULTRAFAST, Timing
+from clusterd.safety.timing import BOUNDS, DEFAULT, FAST, FASTEST, ULTRAFAST, Timing
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import Trial, run_trial
 from scripts.lab.host import LabError
@@ -47,6 +47,7 @@ SETUPS = {
     "fastest": Setup(FASTEST, POWER_CUTS),
     "fast-fencing": Setup(FAST, POWER_CUTS, fences=True),
     "fast": Setup(FAST, POWER_CUTS + OTHER_FAULTS),
+    "default": Setup(DEFAULT, POWER_CUTS + OTHER_FAULTS),
 }
 
 

@@ -24,6 +24,7 @@ TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.databases,
     pytest.mark.skipif(os.getuid() != 0, reason="network namespaces need root"),
     pytest.mark.skipif(
         not (PROGRAMS / "rabbitmq-server").exists(),

@@ -5,10 +5,10 @@ import sys
 
 import pytest
 
-from tests.compat.release import ROOT, each_release, require_history
+from tests.compat.release import LATEST, RELEASES, ROOT, each_release, require_history
 
 # Both checks boot a daemon in its own namespaces.
-pytestmark = [pytest.mark.lab, each_release]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
@@ -27,12 +27,19 @@ def _run(script):
     return done.returncode, done.stdout + done.stderr
 
 
+@pytest.mark.parametrize(
+    "release",
+    # The latest release offers all that the earlier ones did.
+    [pytest.param(e, marks=() if e is LATEST else pytest.mark.long) for e in RELEASES],
+    ids=lambda each: each.version,
+)
 def test_public_interface_of_the_release_is_still_offered(checks):
     status, output = _run(checks / "check_surface.py")
 
     assert status == 0, output
 
 
+@each_release
 def test_data_of_the_release_opens_and_stays_readable_for_it(checks, release):
     require_history(release)
 

@@ -323,7 +323,8 @@ def test_renewal_removes_elements_loaded_from_a_saved_ruleset(guard, tmp_path, i
 
 
 @pytest.mark.parametrize(
-    ("pattern", "prefix"), [("10.88.{}.{}", 16), ("fd77::1:{}:{}", 64)]
+    ("pattern", "prefix"),
+    [("10.88.{}.{}", 16), pytest.param("fd77::1:{}:{}", 64, marks=pytest.mark.long)],
 )
 def test_thousand_addresses(guard, hosts, pattern, prefix):
     ips = [pattern.format(1 + n // 250, 1 + n % 250) for n in range(1000)]

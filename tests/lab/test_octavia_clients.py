@@ -35,23 +35,23 @@ def test_command_line_creates_changes_and_deletes_a_load_balancer():
         created = run("create --name web --vip-subnet-id default --wait -f json")
         assert json.loads(created)["vip_address"] == VIP
         assert json.loads(created)["provisioning_status"] == "ACTIVE"
-        # `--wait` polls only every 3 s, so most steps wait for their effect instead.
-        run("listener create web --name http --protocol HTTP --protocol-port 80")
-        cloud.await_answers("503")
+        run("listener create web --name http --protocol HTTP --protocol-port 80 --wait")
+        assert cloud.answers() == {"503"}
         run(
             "pool create --name app --listener http --protocol HTTP --lb-algorithm"
-            " ROUND_ROBIN"
+            " ROUND_ROBIN --wait"
         )
         for node in cloud.cluster.lab.nodes[:2]:
             run(
                 f"member create app --name {node.name} --address {node.address}"
-                " --protocol-port 8080"
+                " --protocol-port 8080 --wait"
             )
-        cloud.await_answers("n1", "n2")
+        assert cloud.answers() == {"n1", "n2"}
         run(
             "healthmonitor create app --type HTTP --delay 1 --timeout 5 --max-retries 1"
+            " --wait"
         )
-        run("l7policy create http --name closed --action REJECT")
+        run("l7policy create http --name closed --action REJECT --wait")
         run(
             "l7rule create closed --type PATH --compare-type STARTS_WITH --value /a"
             " --wait"

@@ -170,13 +170,7 @@ def crash_a_primary_that_must_leave(site):
 
 
 @pytest.mark.parametrize(
-    ("name", "may_lose"),
-    [
-        pytest.param("pgsql", 0, marks=pytest.mark.long),  # The how-to has `pgsqlms`.
-        ("galera", 0),
-        ("redis", 5),
-        ("mysql", 5),
-    ],
+    ("name", "may_lose"), [("pgsql", 0), ("galera", 0), ("redis", 5), ("mysql", 5)]
 )
 def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_path):
     """Asynchronous replication may lose the writes that were in transit."""

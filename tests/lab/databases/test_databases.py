@@ -65,6 +65,9 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             faults.primary_then_site(site)
             assert site.primary() is not former
             assert site.result().lost == 0
+            # Until then its stop is retried, and each failure fails a `--wait`.
+            site.manager.rebuild(former, site.kind.rebuild)
+            site.await_whole()
 
         hooks = {
             "copy-example": lambda: shell(hosts.hosts["n1"], f"cp {EXAMPLE} ."),

@@ -55,6 +55,7 @@ hostname "$name"
 if [ ! -e /etc/lab-installed ]; then
     rm -rf /etc/systemd/system/*.wants /etc/rc?.d/* /var/lib/clusterd /etc/clusterd \
         /var/lib/containers /var/log/journal
+    rm -f /var/lib/man-db/auto-update # Indexing the manuals takes longer than dpkg.
     mkdir /var/log/journal
     : >/etc/fstab
     echo "$name" >/etc/hostname

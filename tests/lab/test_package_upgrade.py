@@ -56,7 +56,6 @@ while True:
             client.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok")
 """
 FIRST_BOOT = """
-rm -f /var/lib/man-db/auto-update  # Indexing the manuals takes longer than dpkg.
 rm -rf /usr/sbin/policy-rc.d /etc/apt/sources.list.d /var/lib/apt/lists/*
 echo 'deb [trusted=yes] file:/lab/debian ./' >/etc/apt/sources.list
 """

@@ -813,6 +813,8 @@ class NodeMachine:
         effects: list[Effect] = []
         effects.extend(verify_log(self._driver, self._membership, self.state))
         effects.extend(self._host.renew_lease(self._driver.voters))
+        if thaw := self._host.take_thaw():
+            self._proposer.submit_report(thaw, self._now)
         if self._host.has_unblocked_operations:
             effects.extend(self._dispatch_operations())
         return effects

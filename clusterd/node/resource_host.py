@@ -46,6 +46,7 @@ from clusterd.node.operations import OperationInbox
 from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.lease import Voters
+from clusterd.state.command import ReportThaw
 from clusterd.state.formats import FORMAT_2, FORMAT_4
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
@@ -82,6 +83,7 @@ class ResourceHost:
         self.lease = LeaseHolder(settings.name, settings.timing, now)
         self._paused: frozenset[ResourceName] = frozenset()
         self._frozen_at: float | None = None
+        self._thaw: ReportThaw | None = None
         self._executor_at: float | None = None
         self._runner = RunnerWatch(now)
         self._guard_overdue_at = inf if settings.is_witness else now + REPORT_AFTER
@@ -173,7 +175,15 @@ class ResourceHost:
             if self.lease.is_over(self._now):
                 name = "lease-ended"
                 text = f"stopping the resources that were frozen for {lasted:.1f} s"
+            elif self._paused and self._state().format >= FORMAT_4:
+                wall = self.operations.correct_wall_time(self._wall)
+                self._thaw = ReportThaw(node=self._name, seconds=lasted, wall=wall)
         return [LogNote(note=Note(name=name, level=Level.WARNING, text=text))]
+
+    def take_thaw(self) -> ReportThaw | None:
+        """Return, once, the report of a freeze that `renew_lease` has seen end."""
+        thaw, self._thaw = self._thaw, None
+        return thaw
 
     def _check_helpers(self) -> list[Effect]:
         """Report overdue helpers; give up the session if nothing can be executed.

@@ -134,6 +134,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.clear(state, command)
         case commands.Release():
             return membership.release(state, command)
+        case commands.ReportThaw():
+            return membership.report_thaw(state, command)
         case commands.ChangeSessions(parts=parts):
             for part in parts:
                 state, _ = _dispatch(state, part)

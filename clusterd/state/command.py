@@ -491,6 +491,15 @@ class Audit:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportThaw:
+    """Record that the resources on `node` run again after a freeze (format 4)."""
+
+    node: NodeName
+    seconds: float
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportProxy:
     """Record what the proxy of a load balancer on `node` serves (format 2)."""
 
@@ -672,6 +681,7 @@ Command: TypeAlias = (
     | ConfirmRestore
     | SetSecret
     | ExpireUsers
+    | ReportThaw
 )
 
 

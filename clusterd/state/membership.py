@@ -15,6 +15,7 @@ from clusterd.state.command import (
     Found,
     Release,
     RemoveMember,
+    ReportThaw,
     SetAddress,
     SetVote,
     TakeOver,
@@ -258,6 +259,14 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
     )
     changed = drop_node_attributes(state.with_member(lost), member.name)
     return accept(changed, event)
+
+
+def report_thaw(state: Replicated, command: ReportThaw) -> tuple[Replicated, Reply]:
+    """Record in the history an outage after which the node's session continued."""
+    text = f"resources on {command.node} were frozen for {command.seconds:.1f} s"
+    cause = "no majority responded to its heartbeats"
+    event = entry("thawed", text, command.wall, node=command.node, cause=cause)
+    return accept(state, event)
 
 
 def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:

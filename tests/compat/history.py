@@ -305,6 +305,7 @@ def record_history():
     _stop_degraded(cluster)
     for command in _format_3_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command
+    cluster.commit(commands.ReportThaw(node="n1", seconds=2.5, wall=cluster.wall))
     cluster.settle()
     for command in _format_2_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command

@@ -117,18 +117,19 @@ class Site:
     def gap(self, hosts, seconds):
         """Check that a gap restarts nothing; return the time without an address."""
         holder, since = self.cluster.holder(), boot_now()
-        losses = self.losses()
+        losses, thaws = self.count("node-lost"), self.count("thawed")
         self.switch.start_gap(hosts, seconds)
         time.sleep(seconds + DEFAULT.lease)
         self.await_writes()
         self.await_health()
         assert [len(self.writers(each)) for each in WRITERS] == [1, 1]
-        assert (self.cluster.holder(), self.losses()) == (holder, losses)
+        assert (self.cluster.holder(), self.count("node-lost")) == (holder, losses)
+        assert (self.count("thawed") > thaws) == (seconds > DEFAULT.lease)
         assert self.cluster.holders.overlap_seconds(since) == 0
         return self.cluster.holders.vacant_seconds(since)
 
-    def losses(self):
-        return shell(self.hosts[0], "clusterctl history -o json").count('"node-lost"')
+    def count(self, kind):
+        return shell(self.hosts[0], "clusterctl history -o json").count(f'"{kind}"')
 
 
 @contextlib.contextmanager

@@ -1,5 +1,6 @@
 """Gaps in the network: who is evicted, fenced, frozen and resumed."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -96,6 +97,18 @@ def test_long_gap_on_all_links_evicts_nobody_and_runs_no_monitor():
 
     assert (guards.frozen, _sessions(world)) == (set(), before)
     assert [each.action for each in executed] == ["monitor"]
+
+
+def test_history_has_the_freeze_of_each_node_that_ran_a_resource():
+    world, _ = _freezing()
+    (holder,) = world.holders()
+
+    _gap(world, [N1, N2, N3], 20.0)
+    world.run(5.0)
+
+    (thaw,) = (each for each in world.state(N2).history if each.kind == "thawed")
+    seconds = re.fullmatch(f"resources on {holder} were frozen for (.*) s", thaw.text)
+    assert float(seconds[1]) == pytest.approx(20.0 - FAST.lease, abs=0.5)
 
 
 def test_two_voters_without_a_fence_device_resume_after_a_long_gap():

@@ -104,8 +104,8 @@ META = Shape(
             " the node's lease (its time-limited permission to run resources) expires."
             " This determines how long other nodes wait before they take over."
             " `kernel`: the kernel removes its IP address. `process`: its processes"
-            " are killed at once. `stop`: its agent stops it within the stop timeout."
-            " `fence`: only fencing or a watchdog reset stops it.",
+            " are frozen or killed at once. `stop`: its agent stops it within the stop"
+            " timeout. `fence`: only fencing or a watchdog reset stops it.",
             choices=choices_of(Release),
             unset="the value in the agent's metadata or the one that clusterd detects"
             " after the resource starts; if they differ, the one that makes a failover"

@@ -41,7 +41,7 @@ from clusterd.views.problem_document import problem
 
 _MECHANISMS = {
     Release.KERNEL: "the kernel removes the address if its node loses quorum",
-    Release.PROCESS: "its processes are killed if its node loses quorum",
+    Release.PROCESS: "its processes are frozen or killed if its node loses quorum",
     Release.STOP: "its agent stops it if its node loses quorum",
     Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
@@ -340,6 +340,9 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
                 " processes are killed and its agent's stop action runs"
             )
         case "assumed":
-            return "its processes, if it has any, are killed if its node loses quorum"
+            return (
+                "its processes, if it has any, are frozen or killed if its node loses"
+                " quorum"
+            )
         case _:
             return _MECHANISMS[release]

@@ -278,7 +278,7 @@ def _peer_metrics(engine: Engine) -> Iterable[Metric]:
     facts = engine.machine.facts(steady_time())
     yield _gauge(
         "longest_heartbeat_gap_seconds",
-        "Longest interruption of a peer's heartbeats in about a week.",
+        "Longest gap in a peer's heartbeats in about a week, of those up to 10 s.",
         facts.longest_gap,
     )
     yield _gauge(

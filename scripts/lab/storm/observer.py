@@ -4,6 +4,7 @@ Nothing here comes from clusterd.
 """
 
 import contextlib
+import errno
 import hashlib
 import socket
 import struct
@@ -182,8 +183,12 @@ def list_processes(init: int, *, in_full: bool = True) -> Iterator[Process]:
 def _is_frozen(process: Path) -> bool:
     """Tell whether the kernel's cgroup freezer keeps a process from running."""
     group = (process / "cgroup").read_text().rpartition("0::")[2].strip()
-    state = Path(f"{_CGROUPS}{group}", "cgroup.freeze")
-    return state.exists() and state.read_text() == "1\n"
+    try:
+        return Path(f"{_CGROUPS}{group}", "cgroup.freeze").read_text() == "1\n"
+    except OSError as error:  # A thaw removes the cgroup, also while its file is open.
+        if error.errno in (errno.ENOENT, errno.ENODEV):
+            return False
+        raise
 
 
 def _identify(line: str) -> tuple[str, str]:

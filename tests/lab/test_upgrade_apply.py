@@ -197,5 +197,15 @@ def test_broken_build_halts_and_a_good_one_loses_no_request(tmp_path):
         holder.cut_off()
         cut = time.clock_gettime(time.CLOCK_BOOTTIME)
         wait_until("another node serves", lambda: traffic.is_served(cut), timeout=60)
-        assert resource_pids([holder]) == {holder.name: []}
+        for pid in resource_pids([holder])[holder.name]:
+            group = holder.run("cat", f"/proc/{pid}/cgroup").rpartition("::")[2].strip()
+            events = holder.run("cat", f"/sys/fs/cgroup{group}/cgroup.events")
+            assert "frozen 1" in events
         assert VIP not in holder.run("ip", "address")
+        holder.reconnect()
+        former = set(pids[holder.name])
+        wait_until(
+            "the frozen processes are killed",
+            lambda: former.isdisjoint(resource_pids([holder])[holder.name]),
+            timeout=60,
+        )

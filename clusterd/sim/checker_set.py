@@ -93,7 +93,9 @@ class CheckerSet:
                 case SendRemote(to=to, message=View(state=view)):
                     check_view(to, view, machine.state)
                 case RequestPlan():
-                    self._plans.requested(node.name, effect.state)
+                    self._plans.requested(
+                        node.name, effect.state, machine.state.members
+                    )
                 case SendRaft():
                     self._leaders.sent(node.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):

@@ -3,6 +3,7 @@
 from dataclasses import dataclass, replace
 
 from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.transition import ActionKind
 from clusterd.policy.plan import plan
@@ -21,6 +22,8 @@ class _Requests:
     """A node's latest request, and how many in a row differed only by an attribute."""
 
     state: ClusterState
+    members: tuple[Member, ...]
+    """A restarted runner changes these and needs a plan, but has the same `state`."""
     for_load: int = 0
     for_unread: int = 0
 
@@ -31,13 +34,15 @@ class PlanChecker:
     def __init__(self) -> None:
         self._requests: dict[NodeName, _Requests] = {}
 
-    def requested(self, node: NodeName, state: ClusterState) -> None:
+    def requested(
+        self, node: NodeName, state: ClusterState, members: tuple[Member, ...]
+    ) -> None:
         """Check a request for a plan. Raises InvariantError."""
         if state.scope is not None and state.scope.is_batch:
             return
-        last = self._requests.get(node, _Requests(state))
-        self._requests[node] = new = _Requests(state)
-        if _differs_only_in(UNREAD, last.state, state):
+        last = self._requests.get(node, _Requests(state, members))
+        self._requests[node] = new = _Requests(state, members)
+        if last.members == members and _differs_only_in(UNREAD, last.state, state):
             new.for_unread = last.for_unread + 1
         elif _differs_only_in(LOAD, last.state, state):
             new.for_load = last.for_load + 1

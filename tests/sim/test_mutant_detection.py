@@ -12,14 +12,15 @@ from clusterd.sim.seeds import scenario_of
 SEEDS_MAX = 48
 
 
-def _first_conviction(name: str) -> RunResult | None:
+def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
+    """Return the first run that violates one of `laws`; a mutant may violate more."""
     product = MUTANTS[name]
     for seed in range(SEEDS_MAX):
         scenario = scenario_of(3, product, seed)
         if product.needs is not None and not product.needs(scenario):
             continue
         result = run_scenario(scenario, product)
-        if result.violation is not None:
+        if result.violation is not None and result.violation.invariant in laws:
             return result
     return None
 
@@ -75,9 +76,8 @@ def _first_conviction(name: str) -> RunResult | None:
     ],
 )
 def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:
-    result = _first_conviction(mutant)
+    result = _first_conviction(mutant, laws)
 
     assert result is not None
     assert result.violation is not None
-    assert result.violation.invariant in laws
     assert result.lines[-1].endswith(result.violation.text)

@@ -8,8 +8,9 @@ import signal
 import sys
 import time
 from collections import Counter, deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import closing
 from functools import partial
 from multiprocessing import get_context
 from pathlib import Path
@@ -104,11 +105,14 @@ def _try_mutants(options: argparse.Namespace) -> int:
     for name in names:
         tried = 0
         caught = None
-        for result in _run_seeds(options, name):
-            tried += 1
-            if result.violation is not None:
-                caught = result
-                break
+        # Left to the garbage collector, the wait for the workers would run in a
+        # finalizer, where Python ignores the exception of SIGTERM or Ctrl-C.
+        with closing(_run_seeds(options, name)) as results:
+            for result in results:
+                tried += 1
+                if result.violation is not None:
+                    caught = result
+                    break
         missed += caught is None
         violation = caught.violation if caught else None
         how = f"{violation.invariant}: {violation.text}" if violation else "NOT CAUGHT"
@@ -117,7 +121,9 @@ def _try_mutants(options: argparse.Namespace) -> int:
     return EXIT_VIOLATION if missed else 0
 
 
-def _run_seeds(options: argparse.Namespace, mutant: str) -> Iterator[RunResult]:
+def _run_seeds(
+    options: argparse.Namespace, mutant: str
+) -> Generator[RunResult, None, None]:
     seeds: Iterable[int] = options.seeds or (MUTANT_SEEDS if mutant else range(50))
     product = product_of(mutant)
     if (needs := product.needs) is not None:

@@ -11,7 +11,8 @@ from clusterd.model.membership import MemberState
 from clusterd.model.resource import Primitive, Release
 from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.timing import FAST, FROZEN_MAX, PROFILES
-from tests.unit.node.harness import N1, N2, N3, World, one_vip, three_with_vip
+from clusterd.state.formats import FORMAT_3
+from tests.unit.node.harness import N1, N2, N3, World, one_vip, three, three_with_vip
 from tests.unit.node.test_two_node import _other, _two, _vouched
 
 
@@ -99,6 +100,10 @@ def test_long_gap_on_all_links_evicts_nobody_and_runs_no_monitor():
     assert [each.action for each in executed] == ["monitor"]
 
 
+def _thaw_events(world):
+    return [each for each in world.state(N2).history if each.kind == "thawed"]
+
+
 def test_history_has_the_freeze_of_each_node_that_ran_a_resource():
     world, _ = _freezing()
     (holder,) = world.holders()
@@ -106,9 +111,21 @@ def test_history_has_the_freeze_of_each_node_that_ran_a_resource():
     _gap(world, [N1, N2, N3], 20.0)
     world.run(5.0)
 
-    (thaw,) = (each for each in world.state(N2).history if each.kind == "thawed")
+    (thaw,) = _thaw_events(world)
     seconds = re.fullmatch(f"resources on {holder} were frozen for (.*) s", thaw.text)
     assert float(seconds[1]) == pytest.approx(20.0 - FAST.lease, abs=0.5)
+
+
+def test_freeze_is_not_written_to_a_log_that_older_releases_read():
+    world, guards = _freezing(world=three(log_format=FORMAT_3))
+    before = _sessions(world)
+
+    _gap(world, [N1, N2, N3], 20.0)
+    assert guards.frozen == {N1, N2, N3}
+    world.run(5.0)
+
+    assert (guards.frozen, _sessions(world)) == (set(), before)
+    assert _thaw_events(world) == []
 
 
 def test_two_voters_without_a_fence_device_resume_after_a_long_gap():
@@ -121,6 +138,7 @@ def test_two_voters_without_a_fence_device_resume_after_a_long_gap():
 
     assert (guards.frozen, _sessions(world)) == (set(), before)
     assert world.holders() == holders
+    assert len(_thaw_events(world)) == 1
 
 
 def test_frozen_voter_of_two_does_not_resume_after_a_takeover():

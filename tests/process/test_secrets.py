@@ -2,6 +2,7 @@
 
 import json
 import tarfile
+from functools import partial
 
 import pytest
 
@@ -37,7 +38,10 @@ start)
 monitor) exit 7;;
 esac"""
 CONFIGURATION = """\
-cluster: {name: demo}
+cluster:
+  name: demo
+  # The tests read the exit reasons in the status, which has none during a retry.
+  properties: {failure-retry: false}
 resources:
   power:
     agent: fence:fence_switch
@@ -80,6 +84,13 @@ def configuration(version):
     return CONFIGURATION.replace("@@", "@%").replace("@", version).replace("%", "@")
 
 
+def has_failed_starts(node, count):
+    return all(
+        node.log.count(f"failed: start of {name} failed") >= count
+        for name in ("power", "talker")
+    )
+
+
 @pytest.fixture(scope="module")
 def node():
     """Run a node with two versions of every secret and an agent that prints them."""
@@ -88,10 +99,10 @@ def node():
         node.agent("Quiet", QUIET)
         (node.agents / "fence").symlink_to(ROOT / "tests/process/fence_agents")
         node.bootstrap()
-        for version in ("old", "new"):
+        for count, version in enumerate(("old", "new"), 1):
             done = node.apply(configuration(version))
             assert done.returncode == 0, done.stdout + done.stderr
-            node.wait("a failed start", lambda: "refused" in node.log)
+            node.wait("the failed starts", partial(has_failed_starts, node, count))
         node.wait("a failed fencing", lambda: "fencing-failed" in node.log)
         node.wait("a start", lambda: node.resource("quiet")["state"] == "started")
         yield node

@@ -69,11 +69,18 @@ def _held(computer: Computer, state: Replicated) -> list[Operation]:
         each
         for history in state.status.histories_on(computer.name)
         for each in history.pending
-        if each.operation in ("stop", "demote")
+        if can_be_held(each)
         and each.operation_id not in runner.begun
-        and fixed_result(each) is None  # A fence device stops without the runner.
         and history_name(each.instance) not in busy
     ]
+
+
+def can_be_held(operation: Operation) -> bool:
+    """Tell whether this is a stop or demote that goes to the runner.
+
+    A fence device stops without it, and that result may wait for a leader.
+    """
+    return operation.operation in ("stop", "demote") and fixed_result(operation) is None
 
 
 def _limit(state: Replicated, operation: Operation) -> float:

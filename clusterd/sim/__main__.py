@@ -12,8 +12,9 @@ from collections.abc import Generator, Iterable
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import closing
 from functools import partial
-from multiprocessing import get_context
+from multiprocessing import active_children, get_context
 from pathlib import Path
+from typing import NoReturn
 
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.run import RunResult
@@ -232,8 +233,14 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
+def _terminate(*_: object) -> NoReturn:
+    """Kill the workers and exit; the pool would wait for their queued seeds."""
+    for worker in active_children():
+        worker.kill()
+    sys.exit(128 + signal.SIGTERM)
+
+
 if __name__ == "__main__":
-    # Exit normally on SIGTERM so that the workers are shut down.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
+    signal.signal(signal.SIGTERM, _terminate)
     gc.freeze()  # Keep imported modules out of the per-seed collection.
     sys.exit(main())

@@ -1,8 +1,8 @@
 """Read a CIB as the scheduler's input, or convert just that to a configuration."""
 
 from clusterd.config.cib.convert import _convert, _validated
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.reader import read
+from clusterd.config.import_report import ImportReport
 from clusterd.model.cib import Cib
 from clusterd.model.configuration import Configuration
 

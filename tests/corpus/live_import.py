@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 
 from clusterd.api.config_checks import check_fencing
 from clusterd.config.cib.convert import import_cib
-from clusterd.config.cib.convert_report import Disposition
 from clusterd.config.diagnostic import Severity
+from clusterd.config.import_report import Disposition
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load

@@ -1,11 +1,8 @@
-"""`clusterctl config` and its `show`, `validate`, `diff`, `log` and `import`."""
+"""`clusterctl config` and its `show`, `validate`, `diff` and `log`."""
 
 import time
-from collections import Counter
-from collections.abc import Iterable
 from functools import partial
-from pathlib import Path
-from typing import TypedDict, Unpack, cast
+from typing import Unpack, cast
 
 import click
 
@@ -22,12 +19,10 @@ from clusterd.cli.config_files import (
     FileOptions,
     InvalidFileError,
     diagnostic_document,
-    file_argument,
     file_options,
     read_config_file,
 )
 from clusterd.cli.config_rebase import fetch_versions
-from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import (
@@ -36,7 +31,6 @@ from clusterd.cli.render.config import (
     render_versions,
 )
 from clusterd.cli.session import Session
-from clusterd.config.cib.convert_report import Disposition, ImportNote
 
 
 @click.group(cls=Group)
@@ -52,22 +46,8 @@ def config() -> None:
 
 config.add_lazy_commands("config_edit", "apply", "edit", "rollback")
 config.add_lazy_commands("config_draft", "draft")
+config.add_lazy_commands("config_import", **{"import": "import_"})
 config.add_lazy_commands("config_edit", "unset", "export", set="set_value")
-
-
-class RemarkDocument(TypedDict):
-    """How one part of a CIB was imported (`fate`), and its `line` there, or 0."""
-
-    fate: str
-    line: int
-    text: str
-
-
-class ImportDocument(TypedDict):
-    """A YAML configuration converted from a CIB, with the import report."""
-
-    configuration: str
-    report: list[RemarkDocument]
 
 
 @config.command()
@@ -217,82 +197,3 @@ def log(session: Session) -> None:
     render = partial(render_versions, versions, time.localtime, session.table_width)
     empty = "there is no configuration yet; run: clusterctl config apply FILE"
     session.print_items(ConfigVersionDocument, versions, render, empty)
-
-
-@config.command(name="import")
-@file_argument
-@click.option(
-    "--out", metavar="FILE", help="Write the configuration to FILE instead of stdout."
-)
-@click.option(
-    "--report",
-    is_flag=True,
-    help="Also report the CIB elements that were imported unchanged.",
-)
-@session_options("text", "json", "yaml")
-def import_(
-    session: Session,
-    file: str | None,
-    file_option: str | None,
-    out: str | None,
-    *,
-    report: bool,
-) -> int:
-    """Convert a Pacemaker CIB to an equivalent clusterd configuration.
-
-    Works without a daemon and does not change the cluster. CIB elements that were
-    altered or not imported are reported with their line in the CIB. The file may be
-    compressed with bzip2, and may hold only the configuration section. Exits with 64
-    if it is not a valid CIB, or if it has a fence device that must be replaced.
-
-    Examples:
-      clusterctl config import cib.xml > site.yaml
-      clusterctl config import cib.xml --out site.yaml --report
-    """
-    # Deferred: these load lxml and yaml.
-    from clusterd.cli.cib_files import read_cib_file  # noqa: PLC0415
-    from clusterd.config.cib.convert import import_cib  # noqa: PLC0415
-    from clusterd.config.cib.errors import CibError  # noqa: PLC0415
-    from clusterd.config.diagnostic import render_all  # noqa: PLC0415
-    from clusterd.config.writer import write  # noqa: PLC0415
-
-    if (file is None) == (file_option is None):
-        raise CommandLineError("specify exactly one file (- for stdin)")
-    path = file or file_option or "-"
-    name = "<stdin>" if path == "-" else path
-    with file_errors(name):
-        data = read_cib_file(path)
-    try:
-        imported = import_cib(data, file=name)
-    except CibError as error:
-        session.inform(str(error))
-        return Exit.USAGE
-    text, notes = write(imported.configuration), imported.report
-    if session.is_data_output or out is None:
-        remarks = [
-            RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
-            for each in notes
-        ]
-        document = ImportDocument(configuration=text, report=remarks)
-        session.print_result(ImportDocument, document, text.rstrip("\n"))
-    if out is not None:
-        with file_errors(out):
-            Path(out).write_text(text, encoding="utf-8")
-    for each in notes:
-        if report or each.disposition is not Disposition.CARRIED:
-            session.inform(each.render(name))
-    session.inform(f"{name}: imported; {_import_totals(notes)}")
-    if imported.errors:  # The YAML needs manual correction.
-        session.inform(render_all(imported.errors))
-    is_refused = any(each.disposition is Disposition.REFUSED for each in notes)
-    return Exit.USAGE if imported.errors or is_refused else Exit.DONE
-
-
-def _import_totals(notes: Iterable[ImportNote]) -> str:
-    counts = Counter(each.disposition for each in notes)
-    changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
-    review = counts[Disposition.REVIEW]
-    more = f", {review} to review" if review else ""
-    if refused := counts[Disposition.REFUSED]:
-        more += f", {refused} refused; correct the result before you apply it"
-    return f"{changed} item(s) changed, {left} not imported{more}"

@@ -12,7 +12,6 @@ from clusterd.config.cib.convert_fencing import convert_fencing_levels
 from clusterd.config.cib.convert_live import adapt
 from clusterd.config.cib.convert_references import references_of
 from clusterd.config.cib.convert_remotes import convert_remote_nodes
-from clusterd.config.cib.convert_report import Disposition, ImportNote, ImportReport
 from clusterd.config.cib.convert_resources import convert_resources
 from clusterd.config.cib.convert_settings import (
     convert_defaults,
@@ -23,6 +22,7 @@ from clusterd.config.cib.convert_settings import (
 from clusterd.config.cib.document import Element, line_of, parse
 from clusterd.config.cib.reader import read_document
 from clusterd.config.diagnostic import Diagnostic
+from clusterd.config.import_report import Disposition, ImportNote, ImportReport
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.cib import Cib

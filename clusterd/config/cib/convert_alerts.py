@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.convert_blocks import merge_blocks
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import flag_of
 from clusterd.config.cib.document import Document, Element, line_of
+from clusterd.config.import_report import ImportReport
 from clusterd.config.values import is_name
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import Expression

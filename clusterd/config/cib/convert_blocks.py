@@ -9,8 +9,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import loose_score
+from clusterd.config.import_report import ImportReport
 from clusterd.config.rules import is_writable_condition
 from clusterd.config.values import is_key
 from clusterd.model.cib import Block, Condition, DateExpression, Malformed, Rule

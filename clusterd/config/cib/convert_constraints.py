@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 from clusterd.config.cib.constraints import KINDS
 from clusterd.config.cib.convert_blocks import convert_rule
 from clusterd.config.cib.convert_references import References
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import flag_of, loose_score, role_of, score_of
+from clusterd.config.import_report import ImportReport
 from clusterd.config.schema_constraints import ORDER_ACTIONS
 from clusterd.config.values import is_name
 from clusterd.model import cib

@@ -6,12 +6,12 @@ default. The reader reports unknown elements; the converters report invalid valu
 
 from collections.abc import Collection, Iterator, Mapping
 
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import flag_of
 from clusterd.config.cib.document import Element, line_of
 from clusterd.config.cib.primitives import OBSOLETE_OP_META, OBSOLETE_RESOURCE_META
 from clusterd.config.cib.resources import ENGINES
 from clusterd.config.cib.unknown_elements import CHILDREN
+from clusterd.config.import_report import ImportReport
 
 _RESOURCES = ("primitive", "template", "group", "clone", "master", "bundle")
 _BLOCKS = (

@@ -5,8 +5,8 @@ Scheduler rules: INP-116.
 
 from collections.abc import Collection, Iterator
 
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.document import Element, line_of
+from clusterd.config.import_report import ImportReport
 from clusterd.config.values import is_name
 from clusterd.model.configuration import FencingLevel
 from clusterd.model.integers import clamped_int

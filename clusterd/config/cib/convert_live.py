@@ -9,7 +9,7 @@ from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.import_report import ImportReport
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason
 from clusterd.model.agent import LINUX_HA_BRIDGE

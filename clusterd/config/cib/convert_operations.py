@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
 from clusterd.config.cib.convert_blocks import merge_blocks
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import AttributeValues, interval_of, seconds_of
+from clusterd.config.import_report import ImportReport
 from clusterd.config.resources import INTERVAL_MIN
 from clusterd.model.cib import CibPrimitive, Op
 from clusterd.model.resource import OnFail, OperationSpec

@@ -6,8 +6,8 @@ Scheduler rules: INP-107.
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_resources import is_unique
+from clusterd.config.import_report import ImportReport
 from clusterd.model.cib import Cib, CibClone
 from clusterd.model.configuration import Tag
 from clusterd.model.names import ResourceName

@@ -9,8 +9,8 @@ from dataclasses import replace
 from itertools import count
 from typing import TypeVar
 
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.static_placement import static_placement
+from clusterd.config.import_report import ImportReport
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.configuration import Configuration, NodeKind, NodeSettings
 from clusterd.model.constraint import (

@@ -6,13 +6,13 @@ from dataclasses import dataclass
 
 from clusterd.config.cib.convert_blocks import MergedBlocks, merge_blocks
 from clusterd.config.cib.convert_operations import convert_operations
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_values import (
     AttributeValues,
     flag_of,
     number_of,
     score_of,
 )
+from clusterd.config.import_report import ImportReport
 from clusterd.config.schema_bundles import ENGINES
 from clusterd.config.values import AGENT_PATTERN, is_name
 from clusterd.model.agent import AgentName, Standard

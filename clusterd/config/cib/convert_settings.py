@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from clusterd.config.cib.convert_blocks import merge_blocks
-from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_resources import convert_meta
 from clusterd.config.cib.convert_values import AttributeValues, flag_of, score_of
+from clusterd.config.import_report import ImportReport
 from clusterd.config.values import is_name
 from clusterd.model.cib import Block, Cib, CibNode
 from clusterd.model.configuration import (

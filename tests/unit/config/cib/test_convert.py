@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.config.cib.convert import import_cib
-from clusterd.config.cib.convert_report import Disposition
+from clusterd.config.import_report import Disposition
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.cib import DateExpression, Expression, Rule

@@ -7,7 +7,7 @@ from lxml import etree
 
 from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.convert_coverage import USED
-from clusterd.config.cib.convert_report import Disposition
+from clusterd.config.import_report import Disposition
 from tests.unit.config.cib.texts import DUMMY, text_of
 
 FULL = f"""\

@@ -6,7 +6,7 @@ import pytest
 
 from clusterd.agents.fence import adapt_metadata
 from clusterd.config.cib.convert import import_cib
-from clusterd.config.cib.convert_report import Disposition
+from clusterd.config.import_report import Disposition
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.fencing.traits import traits_of

@@ -1,11 +1,11 @@
-"""The import report: which parts of a CIB were kept, changed or not imported."""
+"""The import report: which parts of the input were kept, changed or not imported."""
 
 from dataclasses import dataclass, field
 from enum import Enum
 
 
 class Disposition(Enum):
-    """What the import did with one part of the CIB."""
+    """What the import did with one part of the input."""
 
     CARRIED = "carried over"
     CHANGED = "changed"
@@ -18,16 +18,19 @@ class Disposition(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImportNote:
-    """One line of the report. `line` is the CIB line number, or 0 if unknown."""
+    """One line of the report. `line` is the line of the input, or 0 if unknown."""
 
     disposition: Disposition
     line: int
     text: str
     is_loss: bool = False
-    """Configuration that may have an effect in Pacemaker has none after the import."""
+    """Configuration that may have had an effect has none after the import."""
+    file: str = ""
+    """The file that has the line, if the import reads several."""
 
     def render(self, file: str) -> str:
         """Return `cib.xml:12: not imported: ...`."""
+        file = self.file or file
         place = f"{file}:{self.line}" if self.line else file
         is_left = self.disposition is Disposition.LEFT
         label = "not imported" if is_left else self.disposition.value

@@ -51,7 +51,7 @@ from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4, synchronous_clones
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4, format_4_settings
 from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -176,10 +176,7 @@ def check_properties(loaded: Loaded, text: str, file: str, log_format: int) -> L
     """Reject a cluster property or clone option that a member may be too old for."""
     if (new := loaded.configuration) is None:
         return loaded
-    subjects = [
-        f"`{each.name}`: `synchronous-replicas`"
-        for each in (synchronous_clones(new) if log_format < FORMAT_4 else ())
-    ]
+    subjects = list(format_4_settings(new)) if log_format < FORMAT_4 else []
     if log_format < FORMAT_3 and new.properties.trust_vm_watchdog is not None:
         subjects.append("`trust-vm-watchdog`")
     errors = [f"{e} cannot be set before the upgrade is finalized" for e in subjects]

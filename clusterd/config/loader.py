@@ -1,7 +1,7 @@
 """Load YAML text into a `Configuration`, reporting all errors with their locations."""
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from types import MappingProxyType
 from typing import Any
@@ -16,6 +16,7 @@ from clusterd.config.diagnostic import Code, Diagnostic, Span
 from clusterd.config.load_balancers.api_settings import read_api_settings
 from clusterd.config.load_balancers.reader import LoadBalancerReader, PrimitiveReader
 from clusterd.config.mapping_reader import MappingReader
+from clusterd.config.pair_checks import check_pair_settings
 from clusterd.config.report import Report, split_lines
 from clusterd.config.resources import read_defaults, read_primitive
 from clusterd.config.rules import read_rules
@@ -34,13 +35,14 @@ from clusterd.model.configuration import (
     FencingLevel,
     NodeKind,
     NodeSettings,
+    NoQuorumPolicy,
     OperationDefaults,
     Properties,
     Tag,
 )
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.property_table import PROPERTY_TABLE, PropertySpec, PropertyType
-from clusterd.model.resource import Primitive
+from clusterd.model.resource import OnDoubt, Primitive
 
 REMOTE_AGENT = "ocf:pacemaker:remote"
 """A resource with this agent defines a remote node."""
@@ -97,6 +99,7 @@ def load(
     root = MappingReader(node, ROOT, (), report)
     configuration, agents = _configuration(root, metadata or {}, nodes)
     check_constraints(configuration, report)
+    check_pair_settings(configuration, report)
     check_utilization(configuration, report)
     check_vip_addresses(configuration, report)
     if metadata is not None:
@@ -163,6 +166,11 @@ def _configuration(
     resources = (*declared, *generated)
     load_balancers, implied = balancers.resolve(Configuration(resources=resources))
     defaults, default_rules = read_defaults(root)
+    if (
+        root.report.is_written("cluster", "properties", "no-quorum-policy")
+        and properties.no_quorum_policy is NoQuorumPolicy.STOP
+    ):  # The property cannot tell it from the default, which differs for two nodes.
+        defaults = replace(defaults, on_doubt=defaults.on_doubt or OnDoubt.STOP)
     configuration = Configuration(
         cluster_name=name or "cluster",
         properties=properties,
@@ -255,6 +263,8 @@ def _read_property(table: MappingReader, spec: PropertySpec) -> object:
             return table.maybe_score(spec.key)
         case PropertyType.CHOICE:
             return (spec.choices or {}).get(table.plain_word(spec.key) or "")
+        case PropertyType.TEXT:
+            return table.text(spec.key)
 
 
 def _fencing_level(entry: MappingReader, symbols: SymbolTable) -> FencingLevel:

@@ -13,6 +13,7 @@ _KINDS = {
     PropertyType.DURATION: Kind.DURATION,
     PropertyType.SCORE: Kind.SCORE,
     PropertyType.CHOICE: Kind.WORD,
+    PropertyType.TEXT: Kind.TEXT,
 }
 
 

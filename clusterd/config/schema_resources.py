@@ -93,9 +93,12 @@ META = Shape(
             "What a node without quorum does with the resource. `stop`: stop it, so"
             " that it never runs twice. `keep`: keep it running, even though the nodes"
             " with quorum start it too. `freeze`: keep it running; it starts elsewhere"
-            " only once the node is known to be off.",
+            " only once the node is known to be off. `start`: as `keep`, and a node"
+            " that hears no other node starts it, so a partition gives two holders;"
+            " only for addresses and stateless services.",
             choices=choices_of(OnDoubt),
-            unset="follows `no-quorum-policy`: stop",
+            unset="follows `no-quorum-policy`: stop, but the survivor of two nodes"
+            " keeps it running",
         ),
         Field(
             "release",

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from clusterd.coordinator.resource_relations import tops_named_by
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
 from clusterd.model.cib import Condition, Expression
 from clusterd.model.configuration import Configuration, Properties
@@ -20,6 +19,7 @@ from clusterd.model.names import ResourceName
 from clusterd.model.promotion import is_promotable
 from clusterd.model.remote_placement import is_interpreted
 from clusterd.model.resource import primitives_of
+from clusterd.model.resource_relations import tops_named_by
 from clusterd.model.rule_matching import expressions_in, with_submatches
 from clusterd.model.status import Hold
 from clusterd.policy.live.cib_options import property_pairs

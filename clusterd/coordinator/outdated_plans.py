@@ -10,7 +10,6 @@ from dataclasses import replace
 from typing import NamedTuple, TypeVar
 
 from clusterd.coordinator.attribute_readers import Reader, Use, attribute_readers
-from clusterd.coordinator.resource_relations import relations_of, tops_named_by
 from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.cib import Expression
@@ -20,6 +19,7 @@ from clusterd.model.locations import read_score
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import names_within
+from clusterd.model.resource_relations import relations_of, tops_named_by
 from clusterd.model.rule_matching import attribute_passes
 from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind, NodeHistory, Status

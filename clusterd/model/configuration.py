@@ -104,6 +104,9 @@ class Properties:
     """See `backoff.retries_enabled` (log format 2)."""
     trust_vm_watchdog: bool | None = None
     """See `held_resources.trusted_watchdog` (log format 3)."""
+    tiebreaker: str | None = None
+    tiebreaker_agent: str | None = None
+    """With `tiebreaker`, see `model.tiebreaker` (log format 4)."""
 
     @property
     def default_fence_action(self) -> FenceAction:

@@ -40,7 +40,7 @@ class LeaseLossPolicy:
     def proof(self) -> Release | None:
         """The release class that a failover waits for; None if it does not wait."""
         match self.on_doubt:
-            case OnDoubt.KEEP:
+            case OnDoubt.KEEP | OnDoubt.START:
                 return None
             case OnDoubt.FREEZE:
                 return Release.FENCE

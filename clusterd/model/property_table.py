@@ -26,6 +26,7 @@ class PropertyType(Enum):
     DURATION = "duration"
     SCORE = "score"
     CHOICE = "choice"
+    TEXT = "text"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,7 +72,24 @@ PROPERTY_TABLE = (
         " `ignore`: leave them running. `fence`: the node is fenced or reset by its"
         " watchdog. Other nodes start the resources once they are known to be stopped"
         " (with `ignore`, immediately). Changing this property restarts the affected"
-        " resources.",
+        " resources. While it is unset, the survivor of two nodes keeps its resources,"
+        " because no other node can start them.",
+    ),
+    PropertySpec(
+        key="tiebreaker",
+        pacemaker_names=(),
+        type=PropertyType.TEXT,
+        unset="none",
+        description="For two nodes: a directory on a file share, or a small shared"
+        " block device. When the nodes lose contact, the one that claims it continues"
+        " alone.",
+    ),
+    PropertySpec(
+        key="tiebreaker-agent",
+        pacemaker_names=(),
+        type=PropertyType.TEXT,
+        unset="`clusterd:Tiebreaker`",
+        description="The OCF agent that claims the `tiebreaker`.",
     ),
     PropertySpec(
         key="symmetric",

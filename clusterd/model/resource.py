@@ -76,6 +76,8 @@ class OnDoubt(Enum):
     """At least one instance: leave it running. For stateless services."""
     FREEZE = "freeze"
     """Leave it running; it starts elsewhere only when the node is known to be off."""
+    START = "start"
+    """As KEEP, and a node that hears no other node starts it (log format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

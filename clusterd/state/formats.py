@@ -4,12 +4,21 @@ An older daemon stops at a field it does not know. A new field therefore belongs
 next format, and keeps its default until an operator finalizes the upgrade.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
 from clusterd.model.configuration import Configuration, OperationDefaults
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
-from clusterd.model.resource import Clone, Primitive, Release, Resource, map_primitives
+from clusterd.model.resource import (
+    Clone,
+    Meta,
+    OnDoubt,
+    Primitive,
+    Release,
+    Resource,
+    map_primitives,
+)
 from clusterd.state.command import Finalize
 from clusterd.state.history import accept, entry
 from clusterd.state.load_balancers.format_2 import format_3_users, in_format_2
@@ -70,6 +79,11 @@ def readable(configuration: Configuration, number: int) -> Configuration:
             for e in configuration.resources
         )
         configuration = replace(configuration, resources=tops)
+    if number < FORMAT_4 and configuration.properties.tiebreaker is not None:
+        unset = replace(
+            configuration.properties, tiebreaker=None, tiebreaker_agent=None
+        )
+        configuration = replace(configuration, properties=unset)
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
         configuration = replace(configuration, properties=properties)
@@ -99,7 +113,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
 
 def with_declarations(old: Configuration, new: Configuration) -> Configuration:
-    """Return `old` with the agent metadata and the format 2 properties of `new`."""
+    """Return `old` with the agent metadata and the implied settings of `new`."""
     tops = new.resources
     templates = (e.child for e in tops if isinstance(e, Clone) and e.copies)
     known = {
@@ -119,7 +133,10 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
 
     resources = tuple(map_primitives(each, upgrade) for each in old.resources)
     properties = replace(old.properties, failure_retry=new.properties.failure_retry)
-    return replace(old, resources=resources, properties=properties)
+    defaults = replace(old.resource_defaults, on_doubt=new.resource_defaults.on_doubt)
+    return replace(
+        old, resources=resources, properties=properties, resource_defaults=defaults
+    )
 
 
 def synchronous_clones(configuration: Configuration) -> list[Clone]:
@@ -128,12 +145,25 @@ def synchronous_clones(configuration: Configuration) -> list[Clone]:
     return [each for each in clones if each.synchronous_replicas]
 
 
+def format_4_settings(configuration: Configuration) -> Iterator[str]:
+    """Yield the settings that are refused before format 4."""
+    for each in synchronous_clones(configuration):
+        yield f"`{each.name}`: `synchronous-replicas`"
+    if any(each.on_doubt is OnDoubt.START for each in _metas(configuration)):
+        yield "`on-doubt: start`"
+    if configuration.properties.tiebreaker is not None:
+        yield "`tiebreaker`"
+
+
 def uses_release_stop(configuration: Configuration) -> bool:
     """Tell whether `release: stop`, which needs format 2, is set anywhere."""
+    return any(each.release is Release.STOP for each in _metas(configuration))
+
+
+def _metas(configuration: Configuration) -> tuple[Meta, ...]:
     parts: list[Resource] = [*configuration.resources, *configuration.primitives()]
     parts += [each.child for each in parts if isinstance(each, Clone)]
-    metas = (configuration.resource_defaults, *(each.meta for each in parts))
-    return any(each.release is Release.STOP for each in metas)
+    return (configuration.resource_defaults, *(each.meta for each in parts))
 
 
 def _with_timeouts(primitive: Primitive, defaults: OperationDefaults) -> Primitive:

@@ -70,6 +70,8 @@ def _convert_property(
             return values.score(*names)
         case PropertyType.CHOICE:
             return _convert_choice(spec, values, report)
+        case PropertyType.TEXT:
+            return values.text(*names)
 
 
 def _clamp(

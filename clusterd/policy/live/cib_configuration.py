@@ -22,6 +22,8 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.constraint import Colocation, Location, RuledLocation
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.inheritance import ancestry
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.names import ResourceName
 from clusterd.model.property_table import PROPERTY_TABLE
 from clusterd.model.resource import (
@@ -111,6 +113,7 @@ def resources(state: ClusterState) -> tuple[CibResource, ...]:
         may_fence=may_fence(state),
         needs=_needs(state),
         always_probed=_always_probed(state.configuration),
+        keeps_one=frozenset(_keeping_one_holder(state.configuration)),
     )
     found = (writer.resource(each) for each in state.configuration.resources)
     return tuple(each for each in found if each is not None)
@@ -135,6 +138,7 @@ class _Writer:
     needs: Mapping[str, Mapping[str, str]]
     """Resource utilization as set by the agents."""
     always_probed: frozenset[ResourceName]
+    keeps_one: frozenset[ResourceName]
 
     def resource(self, resource: Resource) -> CibResource | None:
         """Convert a resource; None if the live cluster does not support it.
@@ -213,6 +217,8 @@ class _Writer:
         own: list[Pair] = [("requires", waits)]
         if name in self.always_probed:
             own.append((ALWAYS_PROBE, "true"))
+        if name in self.keeps_one:
+            own.append(("multiple-active", "stop_unexpected"))
         if name in self.held:
             own.append(("maintenance", "true"))
         fences = self.may_fence and may_fence_for(self.state, name)
@@ -254,6 +260,16 @@ def _always_probed(configuration: Configuration) -> frozenset[ResourceName]:
         return frozenset()
     policies = lease_loss_policies(configuration)
     return frozenset(name for name, each in policies.items() if each and each.proof)
+
+
+def _keeping_one_holder(configuration: Configuration) -> Iterator[ResourceName]:
+    """Yield the primitives of which two holders are expected after a partition."""
+    for name in started_without_quorum(configuration):
+        primitive = configuration.primitive(name)
+        parts = () if primitive is None else ancestry(configuration, primitive)
+        metas = (configuration.resource_defaults, *(each.meta for each in parts))
+        if all(each.multiple_active is None for each in metas):
+            yield name
 
 
 def _needs(state: ClusterState) -> dict[str, dict[str, str]]:

@@ -19,6 +19,7 @@ _FORMATTERS: dict[PropertyType, Callable[[Any], str]] = {
     PropertyType.DURATION: duration,
     PropertyType.SCORE: score,
     PropertyType.CHOICE: _choice,
+    PropertyType.TEXT: str,
 }
 
 

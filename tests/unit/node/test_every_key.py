@@ -422,6 +422,9 @@ ELSEWHERE = {
     "unit/node/test_virtual_watchdog.py::test_failover_relies": """
         properties.trust-vm-watchdog
     """,
+    "unit/config/test_pair_settings.py::test_unsafe_or_incomplete": """
+        properties.tiebreaker properties.tiebreaker-agent
+    """,
     "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",
     "unit/api/test_lbaas.py::test_addresses_are_allotted": "root.load-balancer-api",
     "unit/state/test_enrolment.py::test_name_declared_as_remote": "node.kind",

@@ -108,7 +108,7 @@ class Daemon(Agent):
             )
         return Launch(
             self._argv(),
-            environment=self._variables(),
+            environment=parse_environment(self.environment),
             directory=self.workdir,
             user=self.user,
             group=self.group,
@@ -198,17 +198,18 @@ class Daemon(Agent):
             raise NotConfigured("parameter `command` is empty")
         return words
 
-    def _variables(self) -> dict[str, str]:
-        pairs = {}
-        for word in split_words("environment", self.environment):
-            name, mark, value = word.partition("=")
-            if not name or not mark:
-                raise NotConfigured(
-                    f"parameter `environment`: `{word}` does not have the form"
-                    " NAME=VALUE"
-                )
-            pairs[name] = value
-        return pairs
+
+def parse_environment(text: str) -> dict[str, str]:
+    """Parse the parameter `environment` (NAME=VALUE ...); raises NotConfigured."""
+    pairs = {}
+    for word in split_words("environment", text):
+        name, mark, value = word.partition("=")
+        if not name or not mark:
+            raise NotConfigured(
+                f"parameter `environment`: `{word}` does not have the form NAME=VALUE"
+            )
+        pairs[name] = value
+    return pairs
 
 
 def split_words(name: str, text: str) -> list[str]:

@@ -72,6 +72,8 @@ def test_example_agents_pass(language: str, tmp_path: Path) -> None:
         ("Stateful", ()),
         pytest.param("ApiService", (f"command={SERVER}", URL), marks=LONG),
         pytest.param("Process", ("command=sleep 600",), marks=LONG),
+        pytest.param("Check", ("command=true",), marks=LONG),
+        pytest.param("Script", ("start_command=true",), marks=LONG),
         pytest.param("Dummy", (), marks=LONG),
         pytest.param("Ping", ("hosts=127.0.0.1 ::1",), marks=[LONG, NEEDS_ROOT]),
     ],

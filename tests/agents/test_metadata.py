@@ -33,16 +33,9 @@ def metadata(name: str) -> etree._Element:
 
 def test_list_of_shipped_agents_is_complete() -> None:
     assert [
-        *(
-            "Alert",
-            "ApiService",
-            "Container",
-            "Dummy",
-            "Filesystem",
-            "Galera",
-            "HAProxy",
-        ),
-        *("NovaRecovery", "Ping", "Process", "RabbitMQ", "Stateful", "VIP"),
+        *("Alert", "ApiService", "Check", "Container", "Dummy", "Filesystem"),
+        *("Galera", "HAProxy", "NovaRecovery", "Ping", "Process", "RabbitMQ"),
+        *("Script", "Stateful", "VIP"),
     ] == NAMES
 
 
@@ -129,6 +122,7 @@ def test_every_default_is_a_valid_value(name: str, tmp_path: Path) -> None:
     given = {
         "ip": "192.0.2.10",
         "command": "sleep 60",
+        "start_command": "true",
         "members": "n1 n2",
         "hosts": "192.0.2.1",
         "image": "localhost/shop",
@@ -189,5 +183,6 @@ def test_shipped_agents_declare_their_release_class():
     assert {name: value for name, value in declared.items() if value} == {
         "VIP": "kernel",
         "Filesystem": "fence",
+        "Script": "stop",
         **dict.fromkeys(processes, "process"),
     }

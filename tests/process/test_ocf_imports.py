@@ -21,7 +21,7 @@ HEAVY = {
     "name",
     [
         *("VIP", "HAProxy", "ApiService", "Dummy", "Process", "Filesystem", "Ping"),
-        *("Galera", "RabbitMQ"),
+        *("Galera", "RabbitMQ", "Check", "Script"),
     ],
 )
 def test_monitor_imports_nothing_heavy(name: str, tmp_path: Path) -> None:

@@ -1,0 +1,124 @@
+"""The Check agent, with fake cluster commands."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from clusterd.ocf.process import identify
+from clusterd.ocf.testing.cluster import Cluster
+from scripts.lab.waiting import wait_until
+from tests.agents.runner import AGENTS, Resource
+
+pytestmark = [pytest.mark.process, pytest.mark.parallel]
+NEEDS_ROOT = pytest.mark.skipif(os.getuid() != 0, reason="needs root")
+
+
+def check(directory: Path, **parameters: str) -> tuple[Resource, Cluster]:
+    cluster = Cluster(directory)
+    resource = Resource(
+        agent=AGENTS / "Check",
+        directory=directory / "run",
+        parameters=parameters,
+        instance="proxy:1",
+        extra=cluster.surroundings("n1"),
+    )
+    return resource, cluster
+
+
+def test_result_changes_after_rise_or_fall_in_a_row(tmp_path: Path) -> None:
+    resource, cluster = check(tmp_path, command="true", rise="3", fall="2")
+    codes, values = [resource.run("start").code], cluster.told("proxy")["n1"]
+
+    for passes in "0100111":
+        command = "true" if passes == "1" else "sh -c 'echo no proxy; exit 3'"
+        outcome = resource.having(command=command).run("monitor", interval=1)
+        codes.append(outcome.code)
+        values += cluster.told("proxy")["n1"]
+        if outcome.code:
+            assert outcome.reason == "check failed: `sh` exited 3: no proxy"
+
+    assert values == "11110001"
+    assert codes == [0, 0, 0, 0, 190, 190, 190, 0]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "reason"),
+    [
+        ({"interfaces": "lo", "command": "true"}, ""),
+        ({"command": "false", "invert": "yes"}, ""),
+        ({"command": "false", "fall": "5"}, "`false` exited 1"),
+        ({"command": "true", "invert": "yes"}, "it succeeds, and `invert` is set"),
+        ({"interfaces": "lo absent0"}, "interface absent0 does not exist"),
+        (
+            {"command": "/absent", "invert": "yes"},
+            "cannot execute `/absent`: No such file or directory",
+        ),
+        (
+            {"command": "true", "user": "absent"},
+            "user `absent` does not exist on this node",
+        ),
+        pytest.param(
+            {"command": "sh -c 'id -un; false'", "user": "nobody"},
+            "`sh` exited 1: nobody",
+            marks=NEEDS_ROOT,
+        ),
+    ],
+)
+def test_start_succeeds_and_publishes_the_first_result(
+    parameters: dict[str, str], reason: str, tmp_path: Path
+) -> None:
+    resource, cluster = check(tmp_path, name="ok", **parameters)
+
+    assert resource.run("start").code == 0
+    assert cluster.told("ok") == {"n1": "0" if reason else "1"}
+    assert resource.run("monitor").reason.removeprefix("check failed: ") == reason
+
+
+def test_timeout_fails_the_check_and_kills_the_process_group(tmp_path: Path) -> None:
+    command = f"sh -c 'sleep 600 & echo $! >{tmp_path}/pid; wait'"
+    resource, cluster = check(tmp_path, command=command, timeout="1s")
+
+    assert resource.run("start").code == 0
+
+    assert cluster.told("proxy") == {"n1": "0"}
+    assert resource.run("monitor").reason == "check failed: `sh` was killed after 1 s"
+    pid = int((tmp_path / "pid").read_text())
+    wait_until("the child to exit", lambda: identify(pid) is None)
+
+
+def test_probe_restores_the_attribute_without_running_the_command(
+    tmp_path: Path,
+) -> None:
+    resource, cluster = check(tmp_path, command="true")
+    resource.run("start")
+    cluster.lose("n1")
+
+    assert resource.having(command="false").run("monitor").code == 0
+    assert cluster.told("proxy") == {"n1": "1"}
+
+
+@pytest.mark.parametrize("tool", ["exit 106", "exec sleep 600"])
+def test_update_without_quorum_is_repeated_by_the_next_monitor(
+    tool: str, tmp_path: Path
+) -> None:
+    resource, cluster = check(tmp_path, command="true")
+    (tmp_path / "tools/attrd_updater").write_text(f"#!/bin/sh\n{tool}\n")
+    assert resource.run("start").code == 0
+    assert cluster.told("proxy") == {}
+
+    Cluster(tmp_path)  # Installs the working commands again.
+
+    assert resource.run("monitor", interval=1).code == 0
+    assert cluster.told("proxy") == {"n1": "1"}
+
+
+@pytest.mark.parametrize(
+    "parameters", [{}, {"command": "'open"}, {"interfaces": "lo", "user": "nobody"}]
+)
+def test_start_refuses_parameters_that_check_nothing(
+    parameters: dict[str, str], tmp_path: Path
+) -> None:
+    resource, _ = check(tmp_path, **parameters)
+
+    assert [resource.run(each).code for each in ("start", "stop")] == [6, 0]

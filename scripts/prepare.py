@@ -52,6 +52,7 @@ SERVICES = {
     "/lib/systemd/systemd": "systemd",
     "/usr/bin/dbus-daemon": "dbus",
     "/usr/sbin/mkfs.ext4": "e2fsprogs",
+    "/usr/sbin/sanlock": "sanlock",
     "/usr/bin/openssl": "openssl",
     "/usr/bin/git": "git",
     "/usr/bin/promtool": "prometheus",
@@ -133,6 +134,9 @@ def _install_debian_packages(files: dict[str, str]) -> None:
     _log(f"installing Debian packages: {words}")
     _apt("update")
     _apt("install", "--yes", "--no-install-recommends", *missing)
+    if "sanlock" in missing:
+        # The package enables wdmd, which would open the watchdog at the next boot.
+        _call(["systemctl", "--root=/", "--quiet", "disable", "wdmd", "sanlock"])
 
 
 def _may_install() -> bool:

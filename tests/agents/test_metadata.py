@@ -16,6 +16,7 @@ NAMES = sorted(
     for path in AGENTS.iterdir()
     if os.access(path, os.X_OK) and path.is_file()
 )
+RESOURCES = [name for name in NAMES if name != "Tiebreaker"]
 INSTALLED = Path(sys.prefix) / "lib/ocf/resource.d/clusterd"
 SYSTEM_PYTHON = Path("/usr/bin/python3").resolve().name
 LISTED = {"start", "stop", "monitor", "meta-data", "validate-all", "reload-agent"}
@@ -35,7 +36,7 @@ def test_list_of_shipped_agents_is_complete() -> None:
     assert [
         *("Alert", "ApiService", "Check", "Container", "Dummy", "Filesystem"),
         *("Galera", "HAProxy", "NovaRecovery", "Ping", "Process", "RabbitMQ"),
-        *("Script", "Stateful", "VIP"),
+        *("Script", "Stateful", "Tiebreaker", "VIP"),
     ] == NAMES
 
 
@@ -103,7 +104,7 @@ def test_metadata_without_1_1_additions_is_valid_against_the_ocf_1_0_schema(
     schema.assertValid(root)
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", RESOURCES)
 def test_every_agent_lists_the_actions_that_clusterd_calls(name: str) -> None:
     actions = metadata(name).findall("actions/action")
 
@@ -116,7 +117,7 @@ def test_every_agent_lists_the_actions_that_clusterd_calls(name: str) -> None:
             assert (action.get("interval") or "").endswith("s")
 
 
-@pytest.mark.parametrize("name", NAMES)
+@pytest.mark.parametrize("name", RESOURCES)
 def test_every_default_is_a_valid_value(name: str, tmp_path: Path) -> None:
     root = metadata(name)
     given = {

@@ -6,6 +6,7 @@ from typing import TypeVar
 
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.diagnostic import Code
+from clusterd.config.location_checks import read_check
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.resource_sets import read_sets
 from clusterd.config.rules import read_when
@@ -19,6 +20,7 @@ from clusterd.config.schema_constraints import (
 from clusterd.config.symbols import SymbolTable
 from clusterd.config.values import PREFERENCE
 from clusterd.model.cib import Expression
+from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import (
     Colocation,
     Constraint,
@@ -39,12 +41,16 @@ from clusterd.model.score import INFINITY
 T = TypeVar("T", bound=Constraint)
 
 UNNAMED = ConstraintName("")
+_NODE_SELECTORS = ("prefers", "avoids", "requires", "node", "when", "check")
 
 
 class ConstraintReader:
     """Reads all constraints; names must be unique across constraint types."""
 
-    def __init__(self, root: MappingReader, symbols: SymbolTable) -> None:
+    def __init__(
+        self, root: MappingReader, symbols: SymbolTable, resources: Configuration
+    ) -> None:
+        self._resources = resources
         self._section = root.mapping("constraints", CONSTRAINTS)
         self._symbols = symbols
         self._report = root.report
@@ -84,10 +90,16 @@ class ConstraintReader:
             role=entry.maybe_word("role", Role),
             discovery=entry.maybe_word("discovery", Discovery),
         )
-        word = entry.exactly_one(("prefers", "avoids", "requires", "node", "when"))
-        if word == "when":
-            if subject != "resource" or resource is not None:
-                yield self._named(entry, general)
+        word = entry.exactly_one(_NODE_SELECTORS)
+        if word in ("when", "check"):
+            defined = self._symbols.sections
+            ruled = (
+                general
+                if word == "when"
+                else read_check(entry, general, self._resources, defined)
+            )
+            if ruled is not None and (subject != "resource" or resource is not None):
+                yield self._named(entry, ruled)
             return
         target = None if word is None else self._symbols.node(entry, word)
         score = _location_score(entry, word)
@@ -241,7 +253,8 @@ class ConstraintReader:
     def _named(self, entry: MappingReader, constraint: T, suffix: str = "") -> T:
         """Give `constraint` its configured name, or else its derived name."""
         given = entry.name("name")
-        name = derived_name(constraint) if given is None else given + suffix
+        default = constraint.name or derived_name(constraint)
+        name = default if given is None else given + suffix
         if name in self._taken:
             self._report_duplicate_name(entry, name, is_given=given is not None)
             # Later checks still need distinct names for the two constraints.

@@ -65,7 +65,9 @@ def _shape(shape: Shape) -> dict[str, Json]:
         schema["required"] = required
         schema["type"] = "object"
     if shape.name == "location":
-        schema["oneOf"] = _one_of("prefers", "avoids", "requires", "node", "when")
+        schema["oneOf"] = _one_of(
+            "prefers", "avoids", "requires", "node", "when", "check"
+        )
     if shape.name == "colocation":
         schema["oneOf"] = _one_of("with", "apart-from", "sets")
     if shape.name == "member":

@@ -164,7 +164,8 @@ def _configuration(
         for each in CollectiveReader(root, symbols, primitives).read()
     )
     resources = (*declared, *generated)
-    load_balancers, implied = balancers.resolve(Configuration(resources=resources))
+    only_resources = Configuration(resources=resources)
+    load_balancers, implied = balancers.resolve(only_resources)
     defaults, default_rules = read_defaults(root)
     if (
         root.report.is_written("cluster", "properties", "no-quorum-policy")
@@ -179,7 +180,7 @@ def _configuration(
         resource_default_rules=default_rules,
         operation_defaults=operation_defaults,
         resources=resources,
-        constraints=ConstraintReader(root, symbols).read(implied),
+        constraints=ConstraintReader(root, symbols, only_resources).read(implied),
         tags=tags,
         fencing_levels=tuple(
             _fencing_level(each, symbols)

@@ -55,7 +55,7 @@ LOCATION = Shape(
     title="constraints.location[]",
     description="A location constraint. Select the resources with one of the keys"
     " `resource`, `pattern` or `sets`, and the nodes with one of `prefers`, `avoids`,"
-    " `requires`, `node` or `when`.",
+    " `requires`, `node`, `when` or `check`.",
     fields=(
         _NAME,
         Field(
@@ -106,7 +106,20 @@ LOCATION = Shape(
             " negative) is added to the resource's placement score.",
             shape="condition",
         ),
-        Field("score", Kind.SCORE, "The strength of the preference.", unset="100"),
+        Field(
+            "check",
+            Kind.RESOURCE,
+            "A cloned `clusterd:Check` or `clusterd:Ping` primitive. Without `score`,"
+            " the resource runs only on nodes where the check passes. A positive"
+            " `score` is added where it passes, a negative one where it fails or has"
+            " no result.",
+        ),
+        Field(
+            "score",
+            Kind.SCORE,
+            "The strength of the preference.",
+            unset="100; with `check`, the check is required",
+        ),
         Field(
             "score-attribute",
             Kind.TEXT,

@@ -1,6 +1,7 @@
 """Write a `Configuration` as canonical YAML that loads back to an equal value."""
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from clusterd.config.bundles import ports_tree, storage_tree
 from clusterd.config.constraint_names import derived_name
@@ -16,6 +17,7 @@ from clusterd.config.field_text import (
 )
 from clusterd.config.load_balancers.expansion import without_generated
 from clusterd.config.load_balancers.trees import api_entries, balancer_tree
+from clusterd.config.location_checks import check_constraint_name, find_check
 from clusterd.config.rules import rules_tree
 from clusterd.config.schema import NODE
 from clusterd.config.schema_bundles import BUNDLE
@@ -42,6 +44,7 @@ from clusterd.model.resource import (
     Resource,
     Ruled,
 )
+from clusterd.model.score import INFINITY
 
 Entries = list[tuple[str, Tree]]
 
@@ -73,7 +76,7 @@ def write(configuration: Configuration) -> str:
     _add(sections, "bundles", [(e.name, _bundle(e)) for e in bundles])
     _add(sections, "load-balancers", balancers)
     _add(sections, "load-balancer-api", api_entries(configuration.api_settings))
-    _add(sections, "constraints", _constraints(configuration.constraints))
+    _add(sections, "constraints", _constraints(configuration))
     _add(sections, "tags", _tags(configuration))
     if configuration.fencing_levels:
         levels = tuple(_fencing_level(each) for each in configuration.fencing_levels)
@@ -219,7 +222,7 @@ def _bundle(bundle: Bundle) -> Block:
     return Block(tuple(entries))
 
 
-def _constraints(constraints: Sequence[Constraint]) -> Entries:
+def _constraints(configuration: Configuration) -> Entries:
     found: Entries = []
     for key, kinds in (
         ("location", (Location, RuledLocation)),
@@ -228,20 +231,31 @@ def _constraints(constraints: Sequence[Constraint]) -> Entries:
         ("ticket", (Ticket,)),
     ):
         items = tuple(
-            _constraint(each) for each in constraints if isinstance(each, kinds)
+            _constraint(configuration, each)
+            for each in configuration.constraints
+            if isinstance(each, kinds)
         )
         if items:
             found.append((key, Items(items)))
     return found
 
 
-def _constraint(constraint: Constraint) -> Flow | Block:
+def _constraint(configuration: Configuration, constraint: Constraint) -> Flow | Block:
+    default, check = derived_name(constraint), None
+    if isinstance(constraint, RuledLocation) and (
+        check := find_check(configuration, constraint)
+    ):
+        default = check_constraint_name(constraint, check)
+        score = None if constraint.score == -INFINITY else constraint.score
+        constraint = replace(constraint, when=None, score=score)
     # Names may need quotes; scores, flags and words never do.
     pairs = [
         (key, quoted(text) if key in _TEXTS else text)
         for key, text in constraint_text(constraint)
     ]
-    if constraint.name != derived_name(constraint):
+    if check is not None:
+        pairs.insert(0 if constraint_trees(constraint) else 1, ("check", quoted(check)))
+    if constraint.name != default:
         pairs.insert(0, ("name", quoted(constraint.name)))
     trees = constraint_trees(constraint)
     return Block((*pairs, *trees)) if trees else Flow(tuple(pairs))

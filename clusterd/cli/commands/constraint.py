@@ -180,7 +180,9 @@ def _document(found: ConstraintEntry) -> ConstraintDocument:
 
 @constraint.command()
 @click.argument("resource", shell_complete=complete_resources)
-@click.argument("word", type=click.Choice(["prefers", "avoids", "requires", "where"]))
+@click.argument(
+    "word", type=click.Choice(["prefers", "avoids", "requires", "where", "check"])
+)
 @click.argument("place", metavar="NODE[=SCORE]", shell_complete=complete_nodes)
 @_EXTRA_FIELDS
 @config_command
@@ -195,6 +197,7 @@ def location(
     """Add a location constraint: RESOURCE prefers, avoids or requires NODE.
 
     `where ATTRIBUTE=VALUE` (or `!=`) selects all nodes with that label or attribute.
+    `check NAME[=SCORE]` requires a Check or Ping to pass, or weights it.
 
     Examples:
       clusterctl constraint location vip prefers node1
@@ -203,6 +206,8 @@ def location(
       clusterctl constraint location db requires node2 role=promoted
       clusterctl constraint location db where disk=fast score=500
       clusterctl constraint location db where rack!=a4 score=-inf
+      clusterctl constraint location vip check proxy
+      clusterctl constraint location vip check api=30
     """
     name, _, value = place.partition("=")
     if word == "where":

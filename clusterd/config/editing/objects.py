@@ -23,7 +23,9 @@ from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 SECTIONS = ("resources", "groups", "clones", "bundles")
 """The sections that define resources."""
 
-_REFERENCE_KEYS = frozenset({"resource", "with", "apart-from", "first", "then"})
+_REFERENCE_KEYS = frozenset(
+    {"resource", "with", "apart-from", "first", "then", "check"}
+)
 """Keys of constraints, clones and bundles whose value is a resource name."""
 
 _OPAQUE_KEYS = frozenset(

@@ -56,6 +56,7 @@ SERVICES = {
     "/usr/bin/openssl": "openssl",
     "/usr/bin/git": "git",
     "/usr/bin/promtool": "prometheus",
+    "/usr/sbin/bird": "bird2",
     "/usr/share/doc/python3-venv": "python3-venv",  # For scripts/deb.
 }
 """Services and tools that tests use, and their Debian packages.

@@ -14,7 +14,7 @@ from clusterd.netlink.route import Link
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Collection, Sequence
 
 _ETH_ARP = 0x0806
 _BROADCAST = b"\xff" * 6
@@ -60,17 +60,18 @@ class ArpSocket:
         """Return the descriptor, which a child may inherit."""
         return self._socket.fileno()
 
-    def probe(self, seconds: float) -> bytes | None:
+    def probe(self, seconds: float, own: "Collection[bytes]" = ()) -> bytes | None:
         """Send ARP probes; return the MAC of another holder of the address, or None.
 
-        A probe has no sender address, so it changes no neighbour's ARP cache.
+        A probe has no sender address, so it changes no neighbour's ARP cache. `own`
+        lists further MAC addresses of this host.
         """
         request = _arp(_REQUEST, self._mac, b"\0" * 4, _ZERO_MAC, self.ip)
         return _find_other_holder(
             self._socket,
             lambda: self._socket.sendto(request, self._to),
             lambda packet: parse_arp_claim(packet, self.ip),
-            self._mac,
+            (self._mac, *own),
             seconds,
         )
 
@@ -112,13 +113,13 @@ class NdpSocket:
         """Return the descriptor, which a child may inherit."""
         return self._socket.fileno()
 
-    def probe(self, seconds: float) -> bytes | None:
+    def probe(self, seconds: float, own: "Collection[bytes]" = ()) -> bytes | None:
         """Solicit the address; return the MAC of another holder, or None."""
         return _find_other_holder(
             self._socket,
             lambda: self._solicit(self._ip, b"\0" * 16),
             lambda packet: parse_ndp_claim(packet, self._ip),
-            self._link.mac,
+            (self._link.mac, *own),
             seconds,
         )
 
@@ -206,7 +207,7 @@ def _find_other_holder(
     socket: _socket.socket,
     send_probe: "Callable[[], object]",
     holder: "Callable[[bytes], bytes | None]",
-    mac: bytes,
+    own: "Collection[bytes]",
     seconds: float,
 ) -> bytes | None:
     """Send a few requests; return the first claiming MAC that is not ours."""
@@ -219,7 +220,7 @@ def _find_other_holder(
         while (left := until - time.monotonic()) > 0:
             if poll.poll(left * 1000):
                 found = holder(socket.recv(256))
-                if found not in (None, mac):
+                if found is not None and found not in own:
                     return found
     return None
 

@@ -56,7 +56,7 @@ def container(tmp_path: Path, runtime: str) -> Iterator[Resource]:
 def test_container_lifecycle_and_exit_detection(container: Resource) -> None:
     codes = [container.run(a, timeout=60).code for a in ("monitor", "start", "start")]
     failing = container.having(check_command="false", failures="1")
-    codes += [failing.run("monitor", level=level, timeout=60).code for level in (0, 10)]
+    codes += [failing.run("monitor", interval=n, timeout=60).code for n in (0, 10)]
     (container.directory / "r1.process").unlink()
     codes.append(container.run("monitor", timeout=60).code)
     os.kill(container.pid(), signal.SIGKILL)

@@ -282,7 +282,10 @@ def dead(mounted: Resource) -> Iterator[Resource]:
 
 def test_dead_server_does_not_hang_monitor(dead: Resource) -> None:
     asked = dead.run("monitor", interval=10)
-    read = [dead.run("monitor", interval=60, level=10, timeout=4) for _ in range(2)]
+    read = [
+        dead.having(failures="2").run("monitor", interval=60, timeout=4)
+        for _ in range(2)
+    ]
 
     assert asked.code == 0
     assert [each.code for each in read] == [190, 1]

@@ -257,14 +257,14 @@ def test_missing_configuration_is_a_node_local_error(balancer: Resource) -> None
     assert "/nowhere.cfg" in started.reason
 
 
-def test_url_is_checked_only_at_level_10(balancer: Resource) -> None:
+def test_url_is_checked_at_any_level(balancer: Resource) -> None:
     balancer.run("start")
 
     url = "http://127.0.0.1:9/"
     plain = balancer.having(check_url=url).run("monitor", interval=10)
     deep = balancer.having(check_url=url).run("monitor", interval=30, level=10)
 
-    assert (plain.code, deep.code) == (0, 190)
+    assert (plain.code, deep.code) == (190, 190)
 
 
 def test_main_process_is_reported_to_the_runner(balancer: Resource) -> None:
@@ -367,7 +367,7 @@ def test_monitor_can_reload_a_changed_configuration(
     told = []
     for text in ("two", 'three"\n    bogus "', "four"):
         write(balancer, CONFIG.format(port=port, text=text))
-        told += [following.run("monitor", interval=30, level=10) for _ in range(2)]
+        told += [following.run("monitor", interval=30) for _ in range(2)]
         told[-1] = replace(told[-1], stdout=get(port))
 
     assert [each.code for each in told] == [0, 0, 190, 190, 0, 0]
@@ -381,7 +381,7 @@ def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> 
     balancer.run("start")
 
     wanted = balancer.having(required_backends="a b c")
-    outcome = wanted.run("monitor", interval=30, level=10)
+    outcome = wanted.run("monitor", interval=30)
 
     assert outcome.code == 190
     assert outcome.reason == (
@@ -401,7 +401,7 @@ def test_old_workers_are_counted_and_stopped(balancer: Resource, port: int) -> N
         clients.append(client)
         get(port)  # The one before was accepted, too.
         watched.run("reload")
-    many = watched.run("monitor", interval=30, level=10)
+    many = watched.run("monitor", interval=30)
     watched.having(hard_stop_after="100ms").run("reload-agent")  # For the next one.
     with socket.create_connection(("127.0.0.1", port)) as client:
         client.sendall(b"GET / HTTP/1.0\r\n")

@@ -100,15 +100,29 @@ def test_port_and_socket_checks_need_a_listener(
     assert (served, unserved) == (0, [1, 1])
 
 
-def test_check_command_runs_only_at_level_10(daemon: Resource) -> None:
+def test_check_command_runs_in_the_deepest_recurring_monitor(daemon: Resource) -> None:
     checked = daemon.having(check_command="sh -c 'echo full; exit 3'", failures="1")
     checked.run("start")
 
-    quick = checked.run("monitor", interval=10)
-    thorough = checked.run("monitor", interval=10, level=10)
+    probe = checked.run("monitor")
+    alone = checked.run("monitor", interval=2)
+    deep = checked.run("monitor", interval=60, level=10)
+    beside_deep = checked.run("monitor", interval=2)
 
-    assert (quick.code, thorough.code) == (0, 1)
-    assert "exited 3: full" in thorough.reason
+    assert [each.code for each in (probe, alone, deep, beside_deep)] == [0, 1, 1, 0]
+    assert "exited 3: full" in alone.reason
+
+
+def test_check_command_runs_again_after_the_deep_monitor_is_removed(
+    daemon: Resource,
+) -> None:
+    checked = daemon.having(check_command="false", failures="1")
+    checked.run("start")
+    last = {"OCF_RESKEY_CRM_meta_timeout": "100"}
+
+    replace(checked, extra=last).run("monitor", interval=0.01, level=10)
+
+    wait_until("a failed check", lambda: checked.run("monitor", interval=2).code == 1)
 
 
 @pytest.mark.parametrize("action", ["reload", "reload-agent"])

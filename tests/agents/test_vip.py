@@ -149,6 +149,39 @@ def test_collision_check_fail_reports_the_holders_mac(
     assert f"{IPV4}/24" not in left.addresses()
 
 
+def test_ordinary_monitor_reports_a_conflict_until_it_ends(
+    machines: tuple[Machine, Machine], tmp_path: Path
+) -> None:
+    left, right = machines
+    right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
+    resource = vip(left, tmp_path)
+    resource.run("start")
+
+    during = resource.run("monitor", interval=10)
+    right.run("ip", "addr", "del", f"{IPV4}/24", "dev", "eth0")
+    after = resource.run("monitor", interval=10)
+    right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
+    early = resource.run("monitor", interval=10)
+    (tmp_path / "r1.conflict-check").write_text("1")  # The interval has passed.
+    later = resource.run("monitor", interval=10)
+
+    assert [each.code for each in (during, after, early, later)] == [190, 0, 0, 190]
+    assert right.mac() in during.reason
+
+
+def test_second_interface_on_the_network_is_no_conflict(
+    machines: tuple[Machine, Machine], tmp_path: Path
+) -> None:
+    left, _ = machines
+    left.run("ip", "link", "add", "one", "type", "veth", "peer", "name", "two")
+    for name in ("one", "two"):
+        left.run("ip", "link", "set", name, "up")
+    resource = vip(left, tmp_path, nic="one", ip="198.51.100.9/24")
+
+    assert resource.run("start").reason == ""
+    assert resource.run("monitor", interval=10, level=10).code == 0
+
+
 def test_collision_check_wait_starts_after_the_holder_releases(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:

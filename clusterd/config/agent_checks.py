@@ -6,6 +6,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 
 from clusterd.config.diagnostic import Code
+from clusterd.config.refused_agents import check_refused_agents
 from clusterd.config.report import Report, list_choices, suggestion
 from clusterd.config.vip_addresses import bare_address
 from clusterd.model.address_agents import with_scoped_address
@@ -33,6 +34,8 @@ _PATTERNS = {
     "duration": (r"[0-9]+ *(us|usec|ms|msec|s|sec|m|min|h|hr)?|P.+", "a duration"),
 }
 
+_DECLARED_TYPE_HINT = "it is passed on: many agents accept more than they declare"
+
 
 def check_agents(
     configuration: Configuration,
@@ -42,6 +45,7 @@ def check_agents(
     report: Report,
 ) -> None:
     """Report unknown agents, invalid parameters and unsupported operations."""
+    check_refused_agents(configuration, report)
     known = sorted({*metadata, *installed})
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
@@ -120,7 +124,10 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
             if problem:
                 shown = "this value" if parameter.private else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
-                report.error(Code.BAD_PARAMETER, message, at)
+                if primitive.agent.provider == "clusterd" or primitive.agent.is_fence:
+                    report.error(Code.BAD_PARAMETER, message, at)
+                else:
+                    report.warn(Code.BAD_PARAMETER, message, at, _DECLARED_TYPE_HINT)
         elif not _may_be_undeclared(primitive.agent, name):
             report.unknown_name(
                 Code.UNKNOWN_PARAMETER,
@@ -216,13 +223,22 @@ def _is_missing(parameter: Parameter, given: set[str]) -> bool:
 def _expected_type(parameter: Parameter, value: str) -> str | None:
     """Return the expected type ("an integer") if `value` is invalid, else None.
 
-    Other types, such as string and select, accept any value.
+    A type that the parameter's own default contradicts says nothing about the value.
     """
-    if parameter.kind == "boolean":
-        return None if value.lower() in BOOLEANS else "true or false"
-    if parameter.kind not in _PATTERNS:
+    if value == parameter.default:
         return None
-    pattern, expected = _PATTERNS[parameter.kind]
+    if parameter.default and _mismatch(parameter.kind, parameter.default):
+        return None
+    return _mismatch(parameter.kind, value)
+
+
+def _mismatch(kind: str, value: str) -> str | None:
+    """Describe the type if the value lacks it; string and select accept any value."""
+    if kind == "boolean":
+        return None if value.lower() in BOOLEANS else "true or false"
+    if kind not in _PATTERNS:
+        return None
+    pattern, expected = _PATTERNS[kind]
     return None if re.fullmatch(pattern, value.strip()) else expected
 
 

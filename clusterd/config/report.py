@@ -57,10 +57,13 @@ class Report:
 
         It is a warning with `properties.tolerant`, or if its line is already stored.
         """
-        line = self._lines[at.line - 1] if at.line <= len(self._lines) else None
-        is_stored = line is not None and line.strip() in self.stored_lines
-        add = self.warn if self.is_tolerant or is_stored else self.error
+        add = self.warn if self.is_tolerant or self.is_stored(at) else self.error
         add(code, message, at, hint)
+
+    def is_stored(self, at: Span) -> bool:
+        """Return whether a cluster has already accepted the line of this span."""
+        line = self._lines[at.line - 1] if at.line <= len(self._lines) else None
+        return line is not None and line.strip() in self.stored_lines
 
     def lenient(self) -> "Report":
         """Return a view of this report that records errors as warnings."""

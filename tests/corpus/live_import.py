@@ -125,12 +125,13 @@ def check(text: bytes) -> Verdict:
     yaml = write(imported.configuration)
     faults = tuple(dict.fromkeys(_faults(cib, yaml, refusals)))
     announced = tuple(_announced(cib, [each.text for each in imported.report]))
+    lacks_device = refusals or any("only stops it" in e.text for e in imported.report)
     unreported = tuple(
         each
         for each in faults
         if not each.startswith(announced)
-        # The cluster does not count on a refused device.
-        if not (refusals and each.endswith("on-fail: stop, not fence"))
+        # The cluster does not count on a refused device, or on SBD.
+        if not (lacks_device and each.endswith("on-fail: stop, not fence"))
     )
     return Verdict(losses, faults, unreported, refusals)
 

@@ -10,9 +10,11 @@ from clusterd.config.cib.convert_constraints import ConstraintConverter
 from clusterd.config.cib.convert_coverage import report_unused
 from clusterd.config.cib.convert_fencing import convert_fencing_levels
 from clusterd.config.cib.convert_live import adapt
+from clusterd.config.cib.convert_quorum import convert_quorum_policy
 from clusterd.config.cib.convert_references import references_of
 from clusterd.config.cib.convert_remotes import convert_remote_nodes
 from clusterd.config.cib.convert_resources import convert_resources
+from clusterd.config.cib.convert_sbd import convert_sbd, uses_sbd
 from clusterd.config.cib.convert_settings import (
     convert_defaults,
     convert_nodes,
@@ -56,7 +58,10 @@ def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
     report_unused(document.root, set(_kept_ids(cib, configuration)), report)
     lines = _lines(document.root)
     configuration = convert_remote_nodes(configuration, lines, report)
+    had_sbd = uses_sbd(configuration)
+    configuration = convert_sbd(configuration, lines, report)
     configuration = adapt(configuration, lines, report)
+    configuration = convert_quorum_policy(configuration, lines, report, had_sbd=had_sbd)
     configuration = add_alerts(configuration, document, report)
     for line, message in document.diagnostics.omissions:
         report.left_behind(line, message)

@@ -12,18 +12,16 @@ from typing import TypeVar
 from clusterd.config.import_report import ImportReport
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason
+from clusterd.config.refused_agents import COROSYNC_HINT, lock_manager_users, refusals
 from clusterd.model.agent import LINUX_HA_BRIDGE
 from clusterd.model.cib import Expression, Rule
 from clusterd.model.configuration import (
     Configuration,
     NodeKind,
     NodeSettings,
-    NoQuorumPolicy,
 )
 from clusterd.model.constraint import Constraint, RuledLocation
 from clusterd.model.fence_checks import device_faults
-from clusterd.model.inheritance import possible_params
-from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT
 from clusterd.model.resource import (
     Bundle,
     Clone,
@@ -36,6 +34,7 @@ from clusterd.model.resource import (
 R = TypeVar("R", bound=Resource)
 
 _CIB_SECRET = "lrm://"  # noqa: S105  # The placeholder that `cibsecret` writes.
+_OBSCURED = "******"
 _DRBD_FENCE = "drbd-fence-by-handler"
 _SECRETS = "/var/lib/pacemaker/lrm/secrets"
 _NATIVE_AGENTS = {
@@ -49,28 +48,6 @@ _NATIVE_AGENTS = {
     "external/rackpdu": "fence_apc_snmp",
 }
 """The fence agent for the same hardware as a Linux-HA plugin."""
-
-_COROSYNC_AGENTS = {
-    "controld": "runs the lock manager DLM",
-    "o2cb": "connects OCFS2 to the lock manager DLM",
-    "clvm": "runs clvmd, which uses the lock manager DLM",
-    "clvmd": "runs clvmd, which uses the lock manager DLM",
-    "cmirrord": "runs the log daemon of clustered LVM mirrors",
-    "lvmlockd": "runs lvmlockd, normally with the lock manager DLM",
-}
-_COROSYNC_PARAMETERS = {
-    ("fstype", "gfs2"): "mounts GFS2, which uses the lock manager DLM",
-    ("fstype", "ocfs2"): "mounts OCFS2, normally with the lock manager DLM",
-    ("vg_access_mode", "lvmlockd"): "uses lvmlockd, normally with the lock manager DLM",
-    ("vg_access_mode", "clvmd"): "uses clvmd and the lock manager DLM",
-}
-"""Agent types and parameter values that depend on Corosync's membership."""
-
-_WITHOUT_QUORUM = {
-    NoQuorumPolicy.IGNORE: "resources keep running, but none is started or recovered",
-    NoQuorumPolicy.DEMOTE: "promoted resources are stopped, not only demoted",
-}
-"""The policies that clusterd carries out differently from Pacemaker."""
 
 _BOOKKEEPING = frozenset(
     {"dc-version", "cluster-infrastructure", "last-lrm-refresh"}
@@ -111,7 +88,7 @@ def adapt(
     scores = _promotion_scores(configuration)
     nodes = tuple(adapter.node(each, scores) for each in configuration.nodes)
     adapted = replace(configuration, resources=resources, nodes=nodes)
-    adapter.report_nodes(replace(adapted, nodes=configuration.nodes))
+    adapter.report_nodes(configuration)
     for each in device_faults(adapted):
         report.refused(lines.get(each.device, 0), f"{each.text}; {each.hint}")
     return adapted
@@ -216,6 +193,13 @@ class _Adapter:
                     f" set {secret} < {_SECRETS}/{owner.name}/{name}"
                 )
                 self.report.review(self._line(owner.name), text)
+            elif value == _OBSCURED:
+                text = (
+                    f"{subject} is `{_OBSCURED}`, because `crm configure show` hides"
+                    " passwords; put the real value into the result, or import the"
+                    " output of `cibadmin --query`"
+                )
+                self.report.refused(self._line(owner.name), text)
             elif value.startswith("secret:"):
                 text = (
                     f"{subject} begins with `secret:`, which clusterd reads as the name"
@@ -285,23 +269,9 @@ class _Adapter:
                     " YAML key `extra`"
                 )
                 self.report.review(self._line(name), text)
-        has_device = any(each.agent.is_fence for each in configuration.primitives())
-        if properties.fencing is not False and not (has_device or properties.watchdog):
-            text = (
-                "fencing is enabled without a fence device: Pacemaker would start no"
-                " resources; clusterd starts them and relies on a lost node stopping"
-                " its own resources"
-            )
-            self.report.review(self._line("stonith-enabled"), text)
-        if effect := _WITHOUT_QUORUM.get(policy := properties.no_quorum_policy):
-            text = f"`no-quorum-policy={policy.value}`: without quorum, {effect}"
-            self.report.review(self._line("no-quorum-policy"), text)
 
     def report_nodes(self, configuration: Configuration) -> None:
         members = [e for e in configuration.nodes if e.kind is NodeKind.MEMBER]
-        if len(members) == 2 and not configuration.has_fencing:
-            text = f"{TWO_NODES}: {TWO_NODES_HINT}"
-            self.report.review(self._line(members[0].name), text)
         for each in members:
             if "." in each.name:
                 text = (
@@ -317,25 +287,16 @@ class _Adapter:
             self.report.left_behind(self._line(name), f"`{name}` {text}")
         for name, text in _drbd_notes(configuration):
             self.report.review(self._line(name), f"`{name}`: {text}")
-        for name, what in _corosync_users(configuration):
-            text = (
-                f"`{name}` {what}; that needs Corosync, which clusterd does not"
-                " provide: keep it under Pacemaker, or use the storage on one node at a"
-                " time"
-            )
-            self.report.review(self._line(name), text)
-
-
-def _corosync_users(configuration: Configuration) -> Iterator[tuple[str, str]]:
-    for each in configuration.primitives():
-        if each.agent.standard == "ocf" and each.agent.type in _COROSYNC_AGENTS:
-            yield each.name, _COROSYNC_AGENTS[each.agent.type]
-        elif each.agent.type.removesuffix(".service") in ("dlm", "dlm_controld"):
-            yield each.name, _COROSYNC_AGENTS["controld"]
-        for params in possible_params(configuration, each):
-            for (name, value), what in _COROSYNC_PARAMETERS.items():
-                if params.get(name, "").lower() == value:
-                    yield each.name, what
+        refused = {each.resource: each for each in refusals(configuration)}
+        for name, each in refused.items():
+            self.report.refused(self._line(name), f"{each.text}; {each.hint}")
+        for name, what in lock_manager_users(configuration):
+            if name not in refused:
+                text = (
+                    f"`{name}` {what}, normally with the lock manager DLM, which needs"
+                    f" Corosync; unless it has another lock manager, {COROSYNC_HINT}"
+                )
+                self.report.review(self._line(name), text)
 
 
 def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:

@@ -9,20 +9,18 @@ from dataclasses import replace
 from itertools import count
 from typing import TypeVar
 
+from clusterd.config.cib.removal import remove_primitives
 from clusterd.config.cib.static_placement import static_placement
 from clusterd.config.import_report import ImportReport
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.configuration import Configuration, NodeKind, NodeSettings
 from clusterd.model.constraint import (
-    Colocation,
     Constraint,
     Location,
     Order,
     OrderKind,
     ResourceSet,
     RuledLocation,
-    SetColocation,
-    SetOrder,
     Ticket,
 )
 from clusterd.model.locations import AllowedNodes
@@ -138,18 +136,8 @@ class _Converter:
 
     def remove_connections(self, names: set[ResourceName]) -> None:
         """Remove the connection resources, also from tags and constraints."""
-        old = self.configuration
-        tags = [
-            replace(each, members=tuple(e for e in each.members if e not in names))
-            for each in old.tags
-        ]
-        gone = names | {ResourceName(each.name) for each in tags if not each.members}
-        constraints: list[Constraint] = []
-        for each in old.constraints:
-            kept = _without(each, gone)
-            constraints += [kept] if kept else []
-            if kept == each:
-                continue
+        self.configuration, constraints = remove_primitives(self.configuration, names)
+        for each in constraints:
             line = self._line(each.name)
             if isinstance(each, Location | RuledLocation):
                 text = "no longer places a connection resource: there is none"
@@ -157,12 +145,6 @@ class _Converter:
             else:
                 text = f"the part of `{each.name}` that refers to a connection resource"
                 self._report.left_behind(line, text)
-        self.configuration = replace(
-            old,
-            resources=tuple(e for e in old.resources if e.name not in names),
-            constraints=tuple(constraints),
-            tags=tuple(each for each in tags if each.members),
-        )
 
     def label_kinds(self, connections: Mapping[NodeName, Primitive]) -> None:
         """Keep the locations that tell guests from other remote nodes by `#kind`."""
@@ -280,29 +262,6 @@ def _new_name(wanted: str, taken: set[ConstraintName]) -> ConstraintName:
     name = next(each for each in names if each not in taken)
     taken.add(name)
     return name
-
-
-def _without(constraint: Constraint, gone: set[ResourceName]) -> Constraint | None:
-    """Return a constraint without these resources; None if nothing is left of it."""
-    match constraint:
-        case (
-            Colocation(resource=one, with_resource=other) | Order(first=one, then=other)
-        ):
-            return constraint if gone.isdisjoint((one, other)) else None
-        case SetColocation() | SetOrder():
-            pass
-        case _ if constraint.resource in gone:
-            return None
-        case _:
-            pass
-    if isinstance(constraint, Location) or not constraint.sets:
-        return constraint
-    sets = (
-        replace(each, members=tuple(e for e in each.members if e not in gone))
-        for each in constraint.sets
-    )
-    left = tuple(each for each in sets if each.members)
-    return replace(constraint, sets=left) if left else None
 
 
 def _with_kind_label(condition: Condition) -> Condition:

@@ -88,8 +88,7 @@ def test_linux_ha_plugin_runs_through_fence_legacy() -> None:
 @pytest.mark.parametrize(
     ("agent", "alternative"),
     [
-        ("fence_sbd", "--watchdog"),
-        ("external/sbd", "--watchdog"),
+        ("external/ssh", "--watchdog"),
         ("fence_scsi", "pcmk_host_map"),
         ("fence_ipmilan", "pcmk_host_list"),
     ],
@@ -105,8 +104,6 @@ def test_unsafe_device_is_refused_with_the_alternative(agent, alternative) -> No
 @pytest.mark.parametrize(
     ("agent", "params", "is_named"),
     [
-        ("controld", {}, True),
-        ("lvmlockd", {}, True),
         ("Filesystem", {"fstype": "gfs2"}, True),
         ("Filesystem", {"fstype": "ocfs2"}, True),
         ("LVM-activate", {"vg_access_mode": "lvmlockd"}, True),
@@ -114,11 +111,35 @@ def test_unsafe_device_is_refused_with_the_alternative(agent, alternative) -> No
         ("Filesystem", {"fstype": "xfs"}, False),
     ],
 )
-def test_resource_that_needs_corosync_is_named(agent, params, is_named) -> None:
+def test_storage_that_may_need_corosync_is_named(agent, params, is_named) -> None:
     head = f'<primitive id="a" class="ocf" provider="heartbeat" type="{agent}">'
     resources = f'<clone id="c">{head}{block(**params)}</primitive></clone>'
 
     assert ("needs Corosync" in review(resources=resources)) is is_named
+
+
+@pytest.mark.parametrize("agent", ["controld", "lvmlockd"])
+def test_dlm_and_the_storage_on_it_are_refused(agent) -> None:
+    head = '<primitive class="ocf" provider="heartbeat"'
+    resources = (
+        f'{head} id="locks" type="{agent}"/><primitive id="other" {DUMMY}/>'
+        f'{head} id="files" type="Filesystem">{block(fstype="gfs2")}</primitive>'
+    )
+
+    report = import_cib(text_of(resources=resources)).report
+
+    refused = [e.text for e in report if e.disposition is Disposition.REFUSED]
+    assert [each.split("`")[1] for each in refused] == ["locks", "files"]
+    assert all("DLM, which needs Corosync" in each for each in refused)
+
+
+def test_password_that_crmsh_has_hidden_is_refused() -> None:
+    resources = device("fence_apc", password="*" * 6)
+
+    report = import_cib(text_of(resources=resources)).report
+
+    (note,) = [each for each in report if each.disposition is Disposition.REFUSED]
+    assert "parameter `password` of `f`" in note.text
 
 
 def test_fence_legacy_is_not_asked_for_the_power_status() -> None:

@@ -4,8 +4,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from clusterd.cli.cib_files import read_cib_file
+from clusterd.cli.crmsh import import_crm_text
 from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.crm_text import CrmTextError, is_crm_text
 from clusterd.config.cib.errors import CibError
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.import_report import ImportNote
@@ -40,7 +42,13 @@ def convert_files(paths: Sequence[str]) -> Converted:
 
 def _convert_pacemaker(name: str, data: bytes) -> Converted:
     try:
-        imported = import_cib(data, file=name)
+        if is_crm_text(data):
+            imported = import_crm_text(data, name)
+        else:
+            imported = import_cib(data, file=name)
+    except CrmTextError as error:
+        place = f"{name}:{error.line}" if error.line else name
+        raise UnreadableInputError(f"{place}: error: {error}") from None
     except CibError as error:
         raise UnreadableInputError(str(error)) from None
     return Converted(

@@ -54,7 +54,8 @@ def import_(
     Works without a daemon and does not change the cluster. CIB elements that were
     altered or not imported are reported with their line in the CIB. The file may be
     compressed with bzip2, and may hold only the configuration section. Exits with 64
-    if it is not a valid CIB, or if it has a fence device that must be replaced.
+    if it is not a valid CIB, or if a part of it is refused. The output of
+    `crm configure show` is read through crmsh, which must be installed.
 
     Examples:
       clusterctl config import cib.xml > site.yaml

@@ -69,13 +69,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="compare decisions with those of Pacemaker found in DIR",
     )
     parser.addoption(
-        "--adoption",
-        type=Path,
-        default=None,
-        metavar="DIR",
-        help="import and run the keepalived and crmsh files found in DIR",
-    )
-    parser.addoption(
         "--haproxy",
         type=Path,
         default=None,

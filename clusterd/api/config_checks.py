@@ -55,7 +55,12 @@ from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4, format_4_settin
 from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
-from clusterd.views.failover import lacks_tiebreaker
+from clusterd.views.pair import (
+    TIEBREAKER_UNUSED,
+    has_unused_tiebreaker,
+    lacks_takeover,
+    two_holders_note,
+)
 
 COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
@@ -320,9 +325,13 @@ def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
 
 
 def warn_two_nodes(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:
-    """Warn if the loss of either node would end quorum."""
-    new = loaded.configuration
-    if new is None or not lacks_tiebreaker(replace(state, configuration=new)):
+    """Warn if two nodes cannot fail over, or if they may both run a resource."""
+    if loaded.configuration is None:
+        return loaded
+    after = replace(state, configuration=loaded.configuration)
+    notes = [two_holders_note(after), TIEBREAKER_UNUSED * has_unused_tiebreaker(after)]
+    loaded = _warn(loaded, filter(None, notes), text, file)
+    if not lacks_takeover(after):
         return loaded
     return _warn(loaded, [TWO_NODES], text, file, TWO_NODES_HINT)
 

@@ -20,12 +20,14 @@ from clusterd.api.errors import (
 )
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Request
+from clusterd.model.attribute import only_transient_of
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 from clusterd.policy.remotes.sampling import sampled
-from clusterd.state.command import Command
+from clusterd.state.command import Command, SetAttributes, StartFencing
 from clusterd.state.deduplication import cached_reply, idempotency_id
 from clusterd.state.enrolment import is_restricted_witness
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 
@@ -120,7 +122,8 @@ class RequestContext:
         `left` is the number of commands this request has still to commit, including
         this one. Raises RequestRefusedError.
         """
-        self.require_quorum()
+        if not _works_without_quorum(command, self.backend.live()):
+            self.require_quorum()
         if in_dry_run_scope():
             simulate_commands(self.state(), [command])
         request = idempotency_id(self.request_id, left) if self.request_id else ""
@@ -206,3 +209,16 @@ def refuse_on_witness(backend: Backend, action: str) -> None:
 async def _plan(context: RequestContext, state: ClusterState) -> Transition:
     planning = context.backend.plan(state)
     return await context.await_read(planning, "the scheduler process did not respond")
+
+
+def _works_without_quorum(command: Command, live: LocalView) -> bool:
+    """Tell whether the node applies the command to a private state."""
+    if isinstance(command, SetAttributes) and live.isolated is not None:
+        return only_transient_of(live.node, command.changes)
+    takeover = live.takeover
+    return (
+        isinstance(command, StartFencing)
+        and takeover is not None
+        and takeover.fencings is not None
+        and takeover.partner == command.target
+    )

@@ -6,7 +6,7 @@ from clusterd.api.errors import request_error
 from clusterd.api.protocol import Exit
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Resource
+from clusterd.model.resource import Resource, is_fence_device
 from clusterd.net.addresses import canonical_link, links_of
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated, voting
@@ -35,7 +35,7 @@ def _stranded_resources(
 ) -> Iterator[ResourceName]:
     for resource in state.configuration.resources:
         running = set(resource_document(resource, state)["nodes"])
-        is_affected = running and running <= nodes
+        is_affected = running and running <= nodes and not is_fence_device(resource)
         if is_affected and not _has_eligible_node(resource, nodes, state):
             yield resource.name
 

@@ -76,8 +76,9 @@ class CoordinatorMachine:
     The inputs are `lead`, `follow`, `applied`, `planned`, `plan_failed` and `tick`.
     """
 
-    def __init__(self, node: NodeName) -> None:
-        self._node = node
+    def __init__(self, node: NodeName, *, id_prefix: str = "") -> None:
+        """`id_prefix` starts the operation IDs where the term is not unique."""
+        self._node, self._id_prefix = node, id_prefix
         self._term: int | None = None
         self._in_charge = False
         self._dirty = False
@@ -472,11 +473,13 @@ class CoordinatorMachine:
         return effects
 
     def _assign_id(self, operation: Operation, context: Context) -> Operation:
-        self._serial += 1
         member = context.state.member(operation.node)
         session = member.session if member is not None else 0
-        identity = f"{self._term}.{self._serial}"
-        return replace(operation, operation_id=identity, session=session)
+        return replace(operation, operation_id=self._next_id(), session=session)
+
+    def _next_id(self) -> str:
+        self._serial += 1
+        return f"{self._id_prefix}{self._term}.{self._serial}"
 
     def _plan(self, context: Context) -> Plan:
         self._plan_id += 1
@@ -553,10 +556,9 @@ class CoordinatorMachine:
     def _dispatch_action(
         self, progress: TransitionProgress, action: Action, context: Context
     ) -> Operation:
-        self._serial += 1
         member = context.state.member(action.node)
         session = member.session if member is not None else 0
-        operation = progress.dispatch(action, f"{self._term}.{self._serial}", session)
+        operation = progress.dispatch(action, self._next_id(), session)
         self._pre_notifications.record_dispatch(operation)
         return operation
 

@@ -22,6 +22,7 @@ from clusterd.api.tls_server import TlsServer
 from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
+from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.membership.startup import UnusableDataError
@@ -209,6 +210,8 @@ async def _serve(
         elif not reloader.is_ready:
             notify("STOPPING=1")
         _exit_after(STOP_TIMEOUT, max(status, MUST_RESTART))
+        if terminated.done() and isinstance(engine := lifecycle.any_engine, Engine):
+            await engine.prepare_exit()
         await http_server.close()
         await web.close()
         await local.close()

@@ -14,6 +14,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -110,6 +111,7 @@ class Renew:
     """If the sender has a lease and needs nothing from the log: its voters' IDs."""
     idle_peers: tuple[NodeName, ...] = ()
     """The peers that have just said so, with the same voters as the sender has."""
+    tiebreaker: TiebreakerReport | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -52,7 +52,9 @@ class MembershipMachine(Renewals):
     def __init__(self, identity: Identity, timing: Timing, now: float) -> None:
         super().__init__(identity, timing.heartbeat, now)
         self._evicts_after = timing.evicts_after
-        self._started_at = now
+        self._acked_all_at = now
+        """No peer's lease counts from before this time. At first, that covers the
+        acknowledgements of an earlier daemon."""
         self._members: dict[NodeName, Member] = {}
         self._member_list: Iterable[Member] = ()
         self._full: list[Member] = []
@@ -104,6 +106,10 @@ class MembershipMachine(Renewals):
         if voters != self._voters:
             self._voters, self._voters_since = voters, now
             self._voter_ids = tuple(sorted(voters[0])) if len(voters) == 1 else ()
+
+    def assume_acknowledged(self, now: float) -> None:
+        """Wait for every lease as if this voter had acknowledged it just now."""
+        self._acked_all_at = now
 
     def set_timing(self, timing: Timing, now: float) -> None:
         """Change the heartbeat interval and the timeouts."""
@@ -335,7 +341,7 @@ class MembershipMachine(Renewals):
         return found
 
     def _own_last_ack(self, subject: NodeName) -> float:
-        return max(self.peers.get(subject).acked_at, self._started_at)
+        return max(self.peers.get(subject).acked_at, self._acked_all_at)
 
     def _refusals(self, members: Iterable[Member], now: float) -> Iterable[Refusal]:
         for member in members:

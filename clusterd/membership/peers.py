@@ -8,6 +8,7 @@ from clusterd.membership.heartbeat import Refusal, Renew, Saved
 from clusterd.model.helper import Helper
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,6 +57,9 @@ class Peer:
     write_time: float = 0.0
     idle_voters: tuple[int, ...] = ()
     idle_peers: tuple[NodeName, ...] = ()
+    tiebreaker: TiebreakerReport | None = None
+    takeovers: int = 0
+    """How many takeovers its log has had."""
     stale_since: float | None = None
     """Since when every renewal of a remote member has reported a stale view."""
 
@@ -108,6 +112,9 @@ class Peers:
         peer.stalled = renew.stalled
         peer.write_time = renew.write_time
         peer.idle_voters, peer.idle_peers = renew.idle_voters, renew.idle_peers
+        peer.tiebreaker = renew.tiebreaker
+        if renew.lineage is not None and renew.lineage.takeovers:
+            peer.takeovers = renew.lineage.takeovers[-1].number
         if renew.covers_remotes:
             refusals = {each.node: each for each in renew.refusals}
             report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)

@@ -8,6 +8,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 
 MAX_TRACKED_RENEWALS = 100
 """Recent renewals whose acknowledgements are accepted; far more than one lease."""
@@ -55,6 +56,7 @@ class Renewals:
         self.idle_peers: tuple[NodeName, ...] = ()
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
+        self.tiebreaker: TiebreakerReport | None = None
         self.overdue: frozenset[Helper] = frozenset()
 
     def set_overdue(self, helper: Helper, *, is_overdue: bool) -> None:
@@ -146,6 +148,7 @@ class Renewals:
             write_time=self.write_time,
             idle_voters=self.idle_voters,
             idle_peers=self.idle_peers,
+            tiebreaker=self.tiebreaker,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

@@ -1,5 +1,6 @@
 """Node and cluster attributes, as used by rules, scores and agents."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum
 
@@ -77,3 +78,8 @@ class AttributeChange:
     name: str
     kind: AttributeKind
     value: str | None
+
+
+def only_transient_of(node: NodeName, changes: Iterable[AttributeChange]) -> bool:
+    """Tell whether all changes concern attributes that end with the node's session."""
+    return all(each.node == node and each.kind.ends_with_session for each in changes)

@@ -91,12 +91,21 @@ def _lease_loss_policy(
     if isinstance(top, Primitive) and top.agent.is_fence:
         return None  # Any node may use a device; running it only monitors it.
     metas = [primitive.meta, top.meta, configuration.resource_defaults]
-    on_doubt = next((each.on_doubt for each in metas if each.on_doubt), None)
+    on_doubt = configured_on_doubt(configuration, name)
     release, _ = _setting(configuration, primitive, metas)
     policy = configuration.properties.no_quorum_policy
     return LeaseLossPolicy(
         on_doubt or _ON_DOUBT_BY_QUORUM_POLICY[policy], release or Release.PROCESS
     )
+
+
+def configured_on_doubt(
+    configuration: Configuration, name: ResourceName
+) -> OnDoubt | None:
+    """Return the `on-doubt` that a primitive has or inherits; None if it is unset."""
+    parts = (configuration.primitive(name), configuration.top_of(name))
+    metas = (*(each.meta for each in parts if each), configuration.resource_defaults)
+    return next((each.on_doubt for each in metas if each.on_doubt), None)
 
 
 def release_setting(

@@ -95,6 +95,8 @@ class Member:
     """The SHA-256 of the public key that it joined with; empty before log format 2."""
     watchdog_caveat: WatchdogCaveat | None = None
     """Log format 3."""
+    is_vote_suspended: bool = False
+    """One of two nodes has no vote only until its daemon is back (log format 4)."""
 
     @property
     def kind(self) -> MemberKind:
@@ -113,4 +115,6 @@ TWO_NODES = (
     "if one of the two nodes fails, the other has no quorum and nothing fails over"
 )
 """The consequence of two voters without a fence device."""
-TWO_NODES_HINT = "add a witness or a fence device; see docs/howto/two-nodes.md"
+TWO_NODES_HINT = (
+    "add a witness, a tie-breaker or a fence device; see docs/howto/two-nodes.md"
+)

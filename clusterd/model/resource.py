@@ -333,3 +333,9 @@ def names_within(resource: Resource) -> frozenset[ResourceName]:
     if isinstance(resource, Clone):
         names |= names_within(resource.child)
     return frozenset(names)
+
+
+def is_fence_device(resource: Resource) -> bool:
+    """Tell whether a resource is a fence device, or a clone or group of them."""
+    parts = list(primitives_of(resource))
+    return bool(parts) and all(each.agent.is_fence for each in parts)

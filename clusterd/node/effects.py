@@ -157,6 +157,21 @@ class CallGate:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class CallTiebreaker:
+    """Run an action of the tie-breaker's agent, then report `TiebreakerAnswered`."""
+
+    correlation_id: int
+    call: Operation
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AnnounceAddresses:
+    """Announce the addresses that these operations have started, if they are here."""
+
+    starts: tuple[Operation, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveProxySpec:
     """Delete the files of a load balancer that was removed."""
 
@@ -220,6 +235,8 @@ Effect: TypeAlias = (
     | DescribeFenceAgents
     | SyncProxy
     | CallGate
+    | CallTiebreaker
+    | AnnounceAddresses
     | RemoveProxySpec
     | Respond
     | LogNote

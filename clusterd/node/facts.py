@@ -8,8 +8,9 @@ from dataclasses import dataclass, field
 
 from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.node.settings import NodeSettings
-from clusterd.state.local_view import LocalView
+from clusterd.state.local_view import LocalView, TakeoverView
 from clusterd.state.replicated import Replicated
 
 
@@ -52,6 +53,10 @@ class Facts:
     longest_gap: float = 0.0
     longest_write: float = 0.0
     """With `longest_gap`, as in `state.vitals.Conditions`."""
+    takeover: TakeoverView | None = None
+    tiebreaker: dict[NodeName, TiebreakerReport] = field(default_factory=dict)
+    isolated: Replicated | None = None
+    """With `takeover` and `tiebreaker`, as in `LocalView`."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -77,4 +82,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         diverged=facts.diverged,
         write_times=facts.write_times,
         broken_links=facts.broken_links,
+        takeover=facts.takeover,
+        tiebreaker=facts.tiebreaker,
+        isolated=facts.isolated,
     )

@@ -181,7 +181,10 @@ class FencingDriver:
         others = [each for each in pending if each.target != context.node]
         is_own_turn = not others and not self._is_racing  # This node is fenced last.
         for fencing in pending if is_own_turn else others:
-            if fencing.number not in self._submitted:
+            known = self._submitted.get(fencing.number)
+            # An operator's request joins the pending one, and ends its backoff.
+            is_urged = known is not None and fencing.by_operator > known.by_operator
+            if known is None or (is_urged and fencing.number not in self._ending):
                 yield from self._submit(fencing, context)
 
     def _submit(self, fencing: Fencing, context: Context) -> Iterator[FencingOutput]:
@@ -419,7 +422,7 @@ class FencingDriver:
     def _report_finished(
         self, finished: effects.Finished, requests: tuple[str, ...], context: Context
     ) -> Iterator[FencingOutput]:
-        for each in requests:
+        for each in dict.fromkeys(requests):
             if each in self._powering_on:
                 yield from _report_power_on(self._powering_on[each], finished, context)
                 continue

@@ -229,6 +229,29 @@ class ReleaseRequested:
     """Release all exclusive resources because this node is about to stop."""
 
 
+@dataclass(frozen=True, slots=True)
+class StopRequested:
+    """The daemon will exit as soon as `NodeMachine.may_stop`, or after a timeout."""
+
+
+@dataclass(frozen=True, slots=True)
+class RemovalReported:
+    """A peer refuses this node, because the cluster has removed it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TiebreakerAnswered:
+    """The outcome of `CallTiebreaker`, which is always reported.
+
+    `status` is the agent's exit code, or None if it has not exited by itself. Unless
+    that is 0, `reason` says why.
+    """
+
+    correlation_id: int
+    status: int | None
+    reason: str = ""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FilesWritten:
     """The daemon has tried to write the managed files with these stamps, by name.
@@ -284,4 +307,7 @@ Input: TypeAlias = (
     | RecoveryRequested
     | LeadershipRequested
     | ReleaseRequested
+    | StopRequested
+    | RemovalReported
+    | TiebreakerAnswered
 )

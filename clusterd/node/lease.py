@@ -22,6 +22,7 @@ from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import FROZEN_MAX, Timing
 from clusterd.state.held_resources import guard_rules, unfreezable_resources
+from clusterd.state.pair import must_stop_without_quorum
 from clusterd.state.replicated import Replicated
 
 
@@ -137,6 +138,7 @@ class LeaseHolder:
         self._first_query_at = 0.0
         """When this session's first release query was sent; 0 if none was."""
         self._next_query_at = 0.0
+        self._needs_quorum: bool | None = None
         self._can_freeze = False
         self._is_freezable = False
         self._freeze_until = 0.0
@@ -225,9 +227,12 @@ class LeaseHolder:
         voters: Voters,
         state: Replicated,
         now: float,
+        *,
+        alone: bool = False,
     ) -> list[HoldLease]:
         """Extend the lease from the voters' acknowledgements.
 
+        `alone`: its own acknowledgement is enough for safety (`node.pair`).
         An expired lease is extended only if the guard has frozen the resources; the
         guard enforces the same rule.
         """
@@ -244,6 +249,8 @@ class LeaseHolder:
             return self._release_session(state, renewals.boot, now)
         ids = self._ids
         acked = {ids[n]: at for n, at in renewals.acked.items() if n in ids}
+        if alone and self._is_boot_known and not self._is_quorum_required(state):
+            voters = (frozenset({ids[self._node]}),)
         base = lease_base(voters, acked)
         if base is None and self.until == float("-inf"):
             return []
@@ -273,6 +280,11 @@ class LeaseHolder:
                 resumes=resumes,
             )
         ]
+
+    def _is_quorum_required(self, state: Replicated) -> bool:
+        if self._needs_quorum is None:
+            self._needs_quorum = must_stop_without_quorum(state, self._node)
+        return self._needs_quorum
 
     def _permission(self, until: float, now: float) -> float:
         """Return until when the guard may keep the resources frozen; 0 if not."""
@@ -367,6 +379,7 @@ class LeaseHolder:
         ):
             self._own = own
             self._exclusive = exclusive_on(state, self._node)
+            self._needs_quorum = None
             self._is_freezable = (
                 self._can_freeze
                 and not state.is_remote(self._node)

@@ -6,7 +6,7 @@ I/O. The daemon and the simulator both run it through `start`, `handle` and `dea
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import assert_never
+from typing import ClassVar, assert_never
 
 from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
@@ -30,6 +30,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
+from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
@@ -39,6 +40,7 @@ from clusterd.node.dampening import Dampening
 from clusterd.node.divergence import DivergenceWatch, has_diverged
 from clusterd.node.effects import (
     CallFenceAgent,
+    CallTiebreaker,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -79,12 +81,17 @@ from clusterd.node.inputs import (
     RecoveryRequested,
     ReleaseRequested,
     RemoteReceived,
+    RemovalReported,
     SecretsInstalled,
+    StopRequested,
     Tick,
+    TiebreakerAnswered,
     VoterLinkChanged,
     VoterReceived,
 )
+from clusterd.node.isolation import Isolation
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
+from clusterd.node.pair import Pair, PairOutput
 from clusterd.node.proposer import PendingProposals, Proposer
 from clusterd.node.quorum_check import check_quorum_after
 from clusterd.node.raft_driver import (
@@ -102,7 +109,6 @@ from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import StateMachine
 from clusterd.node.timing import LocalTiming, TimingFollower
-from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
@@ -113,6 +119,9 @@ from clusterd.state.command import (
     Release,
     ReportProxy,
     SetAttributes,
+    SetTiebreaker,
+    SetVote,
+    StartFencing,
     single_commands,
 )
 from clusterd.state.formats import FORMAT_4
@@ -131,6 +140,10 @@ _FOLLOWER_RESPONSES = (MessageKind.HEARTBEAT_RESP, MessageKind.APP_RESP)
 
 class NodeMachine:
     """One cluster node. `now` (boot-time clock) and `wall` are in seconds."""
+
+    _PAIR: ClassVar[type[Pair]] = Pair
+    _ISOLATION: ClassVar[type[Isolation]] = Isolation
+    """The simulator's mutants replace these two."""
 
     def __init__(
         self,
@@ -180,7 +193,10 @@ class NodeMachine:
         self._coordinator = CoordinatorMachine(settings.name)
         self._planner = PlannerWatch()
         self._fencing = FencingDriver(rng)
-        self._takeover = TwoNodeTakeover(self._driver, rng)
+        self._pair = self._PAIR(
+            settings, self._driver, self._state_machine, self._membership, rng, now
+        )
+        self._takeover = self._pair.takeover
         self._divergence = DivergenceWatch()
         self._fence_agents: frozenset[AgentName] = frozenset()
         self._proposer = Proposer(
@@ -192,8 +208,15 @@ class NodeMachine:
             settings,
             self._membership,
             lambda: self.state,
-            self._proposer.submit_result,
+            self._submit_result,
             now,
+        )
+        self._isolation = self._ISOLATION(
+            self._host,
+            self._pair.silence,
+            self._context,
+            self._proposer.submit_report,
+            settings.instance,
         )
         self._membership.is_idle = lambda: self._host.needs_no_log
         self._relay = Relay(
@@ -273,6 +296,7 @@ class NodeMachine:
         # Remote members send their heartbeats only to voters.
         heard = self.state.members if self._has_vote else self.state.full_members
         others = [m.name for m in heard if m.name != self.settings.name]
+        context = replace(self._context(), now=now)
         return Facts(
             is_leader=self._driver.is_leader,
             is_raft_member=self.settings.raft_id in self._driver.member_ids,
@@ -295,7 +319,15 @@ class NodeMachine:
             broken_links=self._membership.broken_links(now),
             longest_gap=self._membership.longest_gap.value(now),
             longest_write=self._write_timer.longest.value(now),
+            takeover=self._takeover.view(context),
+            tiebreaker=self._pair.tiebreaker_reports(context),
+            isolated=self._isolation.state,
         )
+
+    def may_stop(self, now: float) -> bool:
+        """Tell whether the daemon should exit now, after `StopRequested`."""
+        context = replace(self._context(), now=now)
+        return self._pair.may_stop(context) and self._isolation.may_stop()
 
     @property
     def _has_vote(self) -> bool:
@@ -352,6 +384,7 @@ class NodeMachine:
             self._remote_sweep.deadline(),
             self._dampening.deadline(),
             self._balancers.deadline(),
+            self._isolation.deadline(),
         ):
             if each is not None and each < due:
                 due = each
@@ -367,13 +400,16 @@ class NodeMachine:
             self._proposer.is_idle
             and not self._driver.has_ready
             and self._relay.deadline() is None
+            and not self._isolation.has_work
         )
         while not is_done:
+            if self._isolation.has_work:
+                effects.extend([*self._isolation.flush(), *self._dispatch_operations()])
             if self._driver.has_ready:  # First, so a deposed leader proposes nothing.
                 effects.extend(self._process_raft_output(self._driver.drain()))
             effects.extend(self._relay.flush(self.state, now))
             effects.extend(self._proposer.flush(now))
-            is_done = not self._driver.has_ready
+            is_done = not self._driver.has_ready and not self._isolation.has_work
         if self._driver.is_leader:
             self._leader_at = now
         if not self._catch_up.has_target(term := self._driver.term):
@@ -458,6 +494,17 @@ class NodeMachine:
             case GuardAttached() | GuardStalled() | GuardReleased() | GuardFrozen():
                 self._host.on_guard(event)
                 return self._renew_lease()
+            case Planned() | PlanFailed() if event.correlation_id < 0:
+                return self._isolation.on_plan(event)
+            case TiebreakerAnswered():
+                outputs = self._pair.on_tiebreaker(event, self._context())
+                return [*self._route_pair_effects(outputs), *self._take_over_by_claim()]
+            case StopRequested():
+                self._pair.begin_stop(self._now)
+                self._isolation.begin_stop()
+                return self._tick()
+            case RemovalReported():
+                return self._isolation.on_removed()
             case Planned(correlation_id=correlation_id, transition=transition):
                 self._planner.on_plan(correlation_id, self._now)
                 context = self._context()
@@ -470,8 +517,8 @@ class NodeMachine:
                 context = self._context()
                 is_racing = self._takeover.is_active and not self._driver.leader
                 caller = self._takeover if is_racing else self._fencing
-                outputs = caller.on_agent_result(run, answer, context)
-                effects = self._route_fencing_effects(outputs)
+                results = caller.on_agent_result(run, answer, context)
+                effects = self._route_fencing_effects(results)
                 return [*effects, *self._run_two_node_takeover()]
             case FenceAgentsDescribed(traits=traits):
                 self._fencing.set_traits(traits)
@@ -610,9 +657,26 @@ class NodeMachine:
                 effects.extend(self._sweep_remotes())
         elif not self._driver.leader or self._takeover.is_active:
             effects.extend(self._run_two_node_takeover())
+        due = self._pair.tick(
+            self._context(), is_coordinator=self._coordinator.is_in_charge
+        )
+        effects.extend([*self._route_pair_effects(due), *self._take_over_by_claim()])
+        effects.extend(self._update_isolation())
         for stable in self._dampening.pop_due(self._now):
-            self._proposer.submit_report(stable, self._now)
+            if not self._isolation.take_attributes(stable):
+                self._proposer.submit_report(stable, self._now)
         return effects
+
+    def _update_isolation(self) -> list[Effect]:
+        if self.state.index < self._replay_to:
+            return []
+        is_current = self._catch_up.is_done(self._driver.term, self.state.index)
+        has_leader = self._live_leader(self._now) is not None
+        return self._isolation.update(has_quorum=has_leader and is_current)
+
+    def _submit_result(self, result: OperationResult, now: float, running: int) -> None:
+        if not self._isolation.take_result(result):
+            self._proposer.submit_result(result, now, running)
 
     def _handle_client_request(self, request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
@@ -624,12 +688,17 @@ class NodeMachine:
             return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):
             at_once = self._dampening.submit(command, self.state, self._now)
-            if at_once is None:
+            if at_once is None or self._isolation.take_attributes(at_once):
                 accepted = Accepted(index=self.state.index)
                 return [Respond(correlation_id=correlation_id, reply=accepted)]
             command = at_once
-        if isinstance(command, Release) and not self._driver.leader:
-            confirmation = self._takeover.confirm_off(command, self._context())
+        is_for_takeover = isinstance(command, Release) or self._takeover.is_active
+        if (
+            isinstance(command, Release | StartFencing)
+            and is_for_takeover
+            and not self._driver.leader
+        ):
+            confirmation = self._takeover.submit(command, self._context())
             return [
                 *self._run_two_node_takeover(),
                 Respond(correlation_id=correlation_id, reply=confirmation),
@@ -652,6 +721,7 @@ class NodeMachine:
         """React to applied commands and leadership changes."""
         self._membership.refuse(self._state_machine.evicted(), self._driver.saved_to)
         self._membership.set_voters(self._driver.voters, self._now)
+        self._pair.on_log_applied(self._now)
         effects = list(output.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
@@ -663,6 +733,7 @@ class NodeMachine:
             is_live = applied.after.index > self._replay_to
             effects.extend(self._proposer.on_applied(applied, is_live=is_live))
             self._relay.on_applied(applied)
+            effects.extend(self._isolation.on_applied(applied.command) * is_live)
             if applied.is_duplicate:
                 continue
             self._host.operations.on_command(applied.command)
@@ -676,7 +747,7 @@ class NodeMachine:
                 effects.extend(self._route_coordinator_effects(wanted))
         effects.extend(self._track_leadership())
         if output.applied:
-            effects.extend(self._run_fencing())
+            effects.extend([*self._run_fencing(), *self._update_isolation()])
         if self.state.index >= self._replay_to:
             effects.extend(self._dispatch_operations())
         return effects
@@ -746,9 +817,14 @@ class NodeMachine:
     def _dispatch_operations(self) -> list[Effect]:
         """Pass this node's scheduled operations to the executor."""
         has_balancers = self._balancers.is_needed(self.state)
+
+        def waits(operation: Operation) -> bool:
+            return has_balancers and self._waits_for_balancer(operation)
+
         effects = self._host.dispatch_operations(
-            self._waits_for_balancer if has_balancers else None
+            lambda each: self._isolation.holds_back(each) or waits(each)
         )
+        effects.extend(self._isolation.dispatch_operations(waits))
         if has_balancers:
             effects.extend(self._reconcile_balancers())
         return effects
@@ -765,7 +841,10 @@ class NodeMachine:
     def _waits_for_balancer(self, operation: Operation) -> bool:
         has_lease = not self._host.lease.is_over(self._now)
         return self._balancers.must_wait(
-            self.state, operation, self._now, has_lease=has_lease
+            self._isolation.observed(self.state),
+            operation,
+            self._now,
+            has_lease=has_lease,
         )
 
     def _reconcile_balancers(self) -> list[Effect]:
@@ -778,7 +857,7 @@ class NodeMachine:
         )
         effects: list[Effect] = []
         for each in self._balancers.reconcile(
-            self.state,
+            self._isolation.observed(self.state),
             self._now,
             self._wall,
             may_sync=self._may_sync_proxies and not self.settings.is_witness,
@@ -812,7 +891,9 @@ class NodeMachine:
         """Extend the lease from the acknowledgements; run operations waiting for it."""
         effects: list[Effect] = []
         effects.extend(verify_log(self._driver, self._membership, self.state))
-        effects.extend(self._host.renew_lease(self._driver.voters))
+        effects.extend(
+            self._host.renew_lease(self._driver.voters, alone=self._pair.renews_alone)
+        )
         if thaw := self._host.take_thaw():
             self._proposer.submit_report(thaw, self._now)
         if self._host.has_unblocked_operations:
@@ -867,11 +948,28 @@ class NodeMachine:
     def _run_two_node_takeover(self) -> list[Effect]:
         """In a two-node cluster, fence the lost partner and continue alone."""
         effects = self._route_fencing_effects(self._takeover.reconcile(self._context()))
-        outcome = self._takeover.outcome
-        if outcome is not None:
-            effects.extend(
-                self._process_raft_output(self._driver.force_single_voter(outcome))
-            )
+        return [*effects, *self._continue_alone(self._takeover.outcome)]
+
+    def _take_over_by_claim(self) -> list[Effect]:
+        return self._continue_alone(self._pair.take_over_by_claim(self._context()))
+
+    def _continue_alone(self, state: Replicated | None) -> list[Effect]:
+        if state is None:
+            return []
+        return self._process_raft_output(self._driver.force_single_voter(state))
+
+    def _route_pair_effects(self, wanted: Iterator[PairOutput]) -> list[Effect]:
+        effects: list[Effect] = []
+        for each in wanted:
+            match each:
+                case CallTiebreaker():
+                    effects.append(each)
+                case Note():
+                    effects.append(LogNote(note=each))
+                case SetVote():
+                    self._proposer.submit_report(each, self._now)
+                case SetTiebreaker():
+                    self._proposer.submit_coordinator_command(each, self._now)
         return effects
 
     def _recover_alone(self, request: RecoveryRequested) -> list[Effect]:
@@ -880,7 +978,7 @@ class NodeMachine:
             return [Respond(correlation_id=request.correlation_id, reply=HAS_QUORUM)]
         newest, name = self._driver.preview_log(), self.settings.name
         state = without_others(newest, name, request.author, self._wall)
-        effects = self._process_raft_output(self._driver.force_single_voter(state))
+        effects = self._continue_alone(state)
         accepted = Accepted(index=state.index)
         return [
             *effects,

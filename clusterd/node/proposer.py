@@ -366,7 +366,7 @@ class Proposer:
                 Respond(correlation_id=proposal.correlation_id, reply=applied.reply)
             )
         effects.extend(
-            LogNote(note=_history_note(entry))
+            LogNote(note=history_note(entry))
             for entry in applied.after.history[-MAX_HISTORY_PER_COMMAND:]
             if is_live and entry.index == applied.after.index
         )
@@ -394,7 +394,8 @@ def _refuse(
     return [Respond(correlation_id=correlation_id, reply=refused)]
 
 
-def _history_note(entry: HistoryEntry) -> Note:
+def history_note(entry: HistoryEntry) -> Note:
+    """Return the log line for a history entry."""
     level = Level.NOTICE if entry.kind in _NOTICE_KINDS else Level.INFO
     is_new = entry.cause and entry.cause not in entry.text
     text = f"{entry.text} ({entry.cause})" if is_new else entry.text

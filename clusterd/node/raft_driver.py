@@ -34,7 +34,7 @@ from clusterd.raft.machine import RaftMachine, Restored
 from clusterd.raft.message import APPEND_THREAD, APPLY_THREAD, Message
 from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidConfChangeError
-from clusterd.raft.replica import ProposalDroppedError
+from clusterd.raft.replica import ProposalDroppedError, Role
 from clusterd.safety.lease import Voters
 from clusterd.safety.timing import Timing
 from clusterd.state.formats import FORMAT_4
@@ -269,6 +269,25 @@ class RaftDriver:
         return self._voters[1]
 
     @property
+    def is_in_every_majority(self) -> bool:
+        """Whether nothing is committed without this node, by any change in its log."""
+        own, voters = self._settings.raft_id, self.voters
+        if not voters or any(len(half) > 2 or own not in half for half in voters):
+            return False
+        possible = set().union(*voters)
+        for entry in self._state_machine.voter_changes.values():
+            try:
+                changes = ConfChange.from_bytes(entry.data).changes
+            except MalformedConfChangeError:
+                return False
+            for change in changes:
+                if change.kind is ChangeKind.ADD_NODE:
+                    possible.add(change.node)
+                elif change.node == own:
+                    return False
+        return len(possible) <= 2
+
+    @property
     def member_ids(self) -> frozenset[int]:
         """The Raft IDs of all voters (incoming and outgoing) and learners."""
         conf = self._raft.conf_state
@@ -316,6 +335,11 @@ class RaftDriver:
         self._heartbeat_ticks, self._loss = heartbeat_ticks(as_leader), loss
         self._raft.set_heartbeat_ticks(self._heartbeat_ticks)
 
+    def campaign(self) -> None:
+        """Begin an election now, unless this node is a candidate already."""
+        if self.is_log_verified and self._raft.status().role is not Role.CANDIDATE:
+            self._raft.campaign()
+
     def request_leadership(self) -> None:
         """Ask the leader to transfer leadership to this node; it may not happen."""
         self._raft.transfer(self._settings.raft_id)
@@ -349,21 +373,18 @@ class RaftDriver:
         with suppress(ProposalDroppedError):
             self._raft.propose(*data)
 
-    def preview_if_complete(self) -> Replicated | None:
-        """Return the state after applying the whole local log, if that is complete.
+    def why_incomplete(self, *, needs_sync: bool = True) -> str:
+        """Return why the local log may lack a committed entry; empty if it cannot.
 
-        Returns None if the log may lack a committed entry: the node has not been in
-        sync with a leader since it started, a snapshot is still being written, or a
-        configuration change is unfinished.
+        Without `needs_sync`, the caller must know that no peer has taken over.
         """
-        first = self._state_machine.state.index + 1
-        entries = self._raft.entries(first, self._raft.status().last_index)
-        is_complete = self._has_been_in_sync and not any(
-            s.snapshot for s in self._pending_writes
-        )
-        if not is_complete or any(e.kind is not EntryKind.NORMAL for e in entries):
-            return None
-        return self._state_machine.preview(entries)
+        if needs_sync and not self._has_been_in_sync:
+            return "this node has not seen a Raft leader since it started"
+        if any(each.snapshot for each in self._pending_writes):
+            return "this node is still writing a Raft snapshot"
+        if self._state_machine.voter_changes or len(self.voters) > 1:
+            return "a change of the voters is unfinished"
+        return ""
 
     def preview_log(self) -> Replicated:
         """Return the state after applying the whole local log, committed or not.

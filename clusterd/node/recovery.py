@@ -30,7 +30,9 @@ def without_others(
     Remote members are kept, but evicted.
     """
     members = tuple(
-        replace(each, has_vote=True) if each.name == node else each
+        replace(each, has_vote=True, is_vote_suspended=False)
+        if each.name == node
+        else each
         for each in state.members
     )
     # The log may end with a `Destroy` that was never committed. Recovery overrides it.

@@ -148,10 +148,12 @@ class ResourceHost:
         """Give up the current session; `renew_lease` then releases its resources."""
         self.lease.forfeit(self._renewals.session)
 
-    def renew_lease(self, voters: Voters) -> list[Effect]:
+    def renew_lease(self, voters: Voters, *, alone: bool = False) -> list[Effect]:
         """Extend the lease from the acknowledgements, or release an ended session."""
         notes = self._check_helpers()
-        holds = self.lease.renew(self._renewals, voters, self._state(), self._now)
+        holds = self.lease.renew(
+            self._renewals, voters, self._state(), self._now, alone=alone
+        )
         self._renewals.forfeited = self.lease.forfeited
         self._renewals.released = self.lease.released
         effects: list[Effect] = [*notes, *holds, *self._log_freeze()]
@@ -212,7 +214,7 @@ class ResourceHost:
         histories = self._state().status.histories_on(self._name)
         return (
             self.lease.may_start(self._now)
-            and self._is_runner_admitted()
+            and self._is_runner_admitted(self._state())
             and not self._executor.has_unrecorded_results
             and not any(each.pending for each in histories)
         )
@@ -229,18 +231,26 @@ class ResourceHost:
         """Whether the lease or the admission that an operation waits for is there."""
         return self.operations.is_unblocked(
             lease_valid=self.lease.may_start(self._now),
-            is_admitted=self._is_runner_admitted(),
+            is_admitted=self._is_runner_admitted(self._state()),
         )
 
-    def _is_runner_admitted(self) -> bool:
-        own = self._state().member(self._name)
+    def _is_runner_admitted(self, state: Replicated) -> bool:
+        own = state.member(self._name)
         return own is not None and own.boot == self._renewals.boot
 
     def dispatch_operations(
         self, must_wait: Callable[[Operation], bool] | None = None
     ) -> list[Effect]:
         """Pass the scheduled operations to the executor, except those to hold back."""
-        state = self._state()
+        return self.dispatch_from(self.operations, self._state(), must_wait)
+
+    def dispatch_from(
+        self,
+        inbox: OperationInbox,
+        state: Replicated,
+        must_wait: Callable[[Operation], bool] | None = None,
+    ) -> list[Effect]:
+        """Do that for the operations of a private state (`node.isolation`)."""
         has_files = self._files.is_open(state)
 
         def waits(operation: Operation) -> bool:
@@ -251,10 +261,10 @@ class ResourceHost:
                 or bool(must_wait and must_wait(operation))
             )
 
-        ready = self.operations.take_ready(
+        ready = inbox.take_ready(
             state,
             lease_valid=self.lease.may_start(self._now),
-            is_admitted=self._is_runner_admitted(),
+            is_admitted=self._is_runner_admitted(state),
             must_wait=waits,
         )
         effects: list[Effect] = []

@@ -1,6 +1,6 @@
 """The replicated state machine: applies committed log entries on this node."""
 
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
@@ -59,6 +59,8 @@ class StateMachine:
         self.state = state
         self._tail: dict[int, Proposal] = {}
         """The proposals that are appended but not applied, by index."""
+        self.voter_changes: dict[int, Entry] = {}
+        """The same for the changes of the Raft configuration."""
 
     def decode_snapshot(self, data: bytes) -> Conversion[Replicated]:
         """Start decoding the data of a snapshot."""
@@ -67,13 +69,17 @@ class StateMachine:
     def restore(self, state: Replicated) -> None:
         """Replace the state with that of a snapshot from the leader."""
         self.state = state
-        self._tail = {i: p for i, p in self._tail.items() if i > self.state.index}
+        self._keep(lambda index: index > state.index)
+
+    def _keep(self, is_kept: Callable[[int], bool]) -> None:
+        self._tail = {i: p for i, p in self._tail.items() if is_kept(i)}
+        self.voter_changes = {i: e for i, e in self.voter_changes.items() if is_kept(i)}
 
     def replace(self, state: Replicated) -> bytes:
         """Replace the state, drop the tail, and return the snapshot data."""
         data = self._codec.state_to_bytes(state)
         self.state = self._codec.state_from_bytes(data)
-        self._tail = {}
+        self._tail, self.voter_changes = {}, {}
         return data
 
     def preview(self, entries: tuple[Entry, ...]) -> Replicated:
@@ -96,14 +102,16 @@ class StateMachine:
         if not entries:
             return
         first = entries[0].index
-        self._tail = {i: p for i, p in self._tail.items() if i < first}
+        self._keep(lambda index: index < first)
         for entry in entries:
-            if entry.kind is EntryKind.NORMAL and entry.data:
+            if entry.kind is not EntryKind.NORMAL:
+                self.voter_changes[entry.index] = entry
+            elif entry.data:
                 self._tail[entry.index] = self._codec.proposal_from_bytes(entry.data)
 
     def truncate_after(self, index: int) -> None:
         """Drop the tail after `index`, because a snapshot replaces the log."""
-        self._tail = {i: p for i, p in self._tail.items() if i <= index}
+        self._keep(lambda each: each <= index)
 
     def requests(self) -> frozenset[str]:
         """Return the requests that are appended but not applied."""
@@ -125,6 +133,7 @@ class StateMachine:
     def apply(self, entry: Entry) -> Applied | None:
         """Apply a committed entry; None if it has no command or is a stale retry."""
         read = self._tail.pop(entry.index, None)
+        self.voter_changes.pop(entry.index, None)
         before = self.state
         if entry.index <= before.index:
             return None

@@ -7,15 +7,15 @@ either node may be lost or in a newer session there. Only the partner matters.
 
 No committed entry is lost, because both logs contain it. Both nodes cannot continue
 either: the fenced one restarts, and a node that has not been in sync with a leader
-since it started fences nobody (`RaftDriver.preview_if_complete`). This corresponds to
+since it started fences nobody (`RaftDriver.why_incomplete`). This corresponds to
 Corosync's `wait_for_all`. If the fencing was only claimed, see `node.divergence`.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias
 
-from clusterd.coordinator.membership import Context
+from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
@@ -34,6 +34,9 @@ from clusterd.state.command import (
     Release,
     StartFencing,
 )
+from clusterd.state.formats import FORMAT_4
+from clusterd.state.local_view import RECOVER_HINT, TakeoverView
+from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
@@ -45,24 +48,47 @@ def lost_partner(context: Context) -> Member | None:
 
     Returns None if this node is not one of the two, for example after its removal.
     """
-    members = context.state.full_members
-    voters = frozenset(each.raft_id for each in members)
-    is_one = any(each.name == context.node for each in members)
-    if len(members) != 2 or not is_one or context.voters != (voters,):
+    other = partner_of(context.state, context.node)
+    voters = frozenset(each.raft_id for each in context.state.full_members)
+    if other is None or context.voters != (voters,):
         return None
-    if any(each.is_witness for each in members):
-        return None
-    other = next(each for each in members if each.name != context.node)
     peer = context.membership.peers.get(other.name)
     is_silent = context.now - peer.heard_at > context.timing.evicts_after
     return other if peer.ever_heard and is_silent else None
 
 
+def with_eviction(state: Replicated, partner: NodeName, context: Context) -> Replicated:
+    """Return the state in which the silent partner is not online."""
+    member = state.member(partner)
+    if member is None or member.state is not MemberState.ONLINE:
+        return state
+    silence = context.now - context.membership.peers.get(partner).heard_at
+    evict = Evict(
+        node=partner,
+        session=member.session,
+        reason=f"heartbeat timeout after {silence:.1f} s of silence",
+        wall=context.wall,
+    )
+    return apply(state, state.index + 1, Proposal(request="", command=evict))[0]
+
+
+def without_vote_of(state: Replicated, partner: NodeName) -> Replicated:
+    """Return the state in which the partner's vote is suspended."""
+    member = state.member(partner)
+    if member is None or not member.has_vote or state.format < FORMAT_4:
+        return state
+    return state.with_member(replace(member, has_vote=False, is_vote_suspended=True))
+
+
 class TwoNodeTakeover:
     """Tries to fence the lost partner until that succeeds or the partner returns."""
 
-    def __init__(self, driver: RaftDriver, rng: RandomSource) -> None:
+    def __init__(
+        self, driver: RaftDriver, rng: RandomSource, obstacle: Callable[[], str]
+    ) -> None:
+        """`obstacle` returns why the partner may have taken over without fencing us."""
         self._driver = driver
+        self._other_obstacle = obstacle
         self._fencing = FencingDriver(rng, is_racing=True)
         self._origin: Replicated | None = None
         self._state: Replicated | None = None
@@ -79,8 +105,37 @@ class TwoNodeTakeover:
     def outcome(self) -> Replicated | None:
         """The state to continue with alone; None until the partner is fenced."""
         partner = self._private_partner()
-        is_off = partner is not None and partner.state is MemberState.OFFLINE
-        return self._state if is_off else None
+        if self._state is None or partner is None:
+            return None
+        is_off = partner.state is MemberState.OFFLINE
+        return without_vote_of(self._state, partner.name) if is_off else None
+
+    def view(self, context: Context) -> TakeoverView | None:
+        """Describe the attempt for `status`; None unless one of two nodes is silent."""
+        partner = partner_of(context.state, context.node)
+        if partner is None or is_reachable(context, partner):
+            return None
+        own = context.state.member(context.node)
+        if own is not None and context.voters == (frozenset({own.raft_id}),):
+            return None
+        return TakeoverView(
+            partner=partner.name,
+            obstacle=self._obstacle(context),
+            fencings=None if self._state is None else self._state.fencings,
+        )
+
+    def _obstacle(self, context: Context) -> str:
+        """Return why this node must not take over even if the partner is off."""
+        own = context.state.member(context.node)
+        if own is None or not any(own.raft_id in half for half in context.voters):
+            return "this node has no vote, so the other may have continued without it"
+        if why := self._other_obstacle():
+            return why
+        if why := self._driver.why_incomplete():
+            return f"{why}, so the other node may have committed changes that it lacks"
+        if partner_of(self._driver.preview_log(), context.node) is None:
+            return "the addition or removal of a node is unfinished"
+        return ""
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
         """Store the capabilities read from the fence agents' metadata."""
@@ -94,25 +149,24 @@ class TwoNodeTakeover:
             self._fencing.on_agent_result(run, answer, self._private_context(context))
         )
 
-    def confirm_off(self, released: Release, context: Context) -> Reply:
-        """Apply an operator's confirmation that the partner is off.
+    def submit(self, command: Release | StartFencing, context: Context) -> Reply:
+        """Apply an operator's confirmation that the partner is off, or its fencing.
 
         `reconcile` must follow with the same context, to act on it.
         """
         partner = self._update_attempt(context)
         if partner is None:
-            return Refused(
-                why=Refusal.NO_QUORUM,
-                text="this node has not seen a Raft leader since it started, or a voter"
-                " change is unfinished: the other node may have committed changes that"
-                " this node lacks",
-                hint="start the other node; if it is lost permanently:"
-                " clusterctl cluster recover",
-            )
-        if released.node != partner.name:
-            return not_safe(f"{released.node} is not the lost one of the two voters")
+            if obstacle := self._obstacle(context):
+                return Refused(why=Refusal.NO_QUORUM, text=obstacle, hint=RECOVER_HINT)
+            text = "the other node has not been silent for a whole lease yet"
+            return Refused(why=Refusal.NO_QUORUM, text=text, hint="repeat the command")
+        node = command.node if isinstance(command, Release) else command.target
+        if node != partner.name:
+            return not_safe(f"{node} is not the lost one of the two voters")
+        if isinstance(command, StartFencing):
+            return self._apply(command)
         # The machine is off, whichever session the uncommitted entries give it.
-        return self._apply(replace(released, session=partner.session))
+        return self._apply(replace(command, session=partner.session))
 
     def reconcile(self, context: Context) -> Iterator[TakeoverOutput]:
         """Start or advance a takeover; cancel it if the partner or a leader is back."""
@@ -132,10 +186,10 @@ class TwoNodeTakeover:
     def _update_attempt(self, context: Context) -> Member | None:
         """Start, restart or cancel the attempt; return the partner if there is one."""
         lost = None if self._driver.leader else lost_partner(context)
-        state = self._driver.preview_if_complete() if lost is not None else None
+        is_possible = lost is not None and not self._obstacle(context)
+        state = self._driver.preview_log() if is_possible else None
         partner = state.member(lost.name) if state and lost else None
-        # An uncommitted removal of either node is an unfinished voter change.
-        if partner is None or state is None or state.member(context.node) is None:
+        if partner is None or state is None:
             self._state = None
             self._has_warned = False
             self._fencing.step_down()
@@ -149,21 +203,12 @@ class TwoNodeTakeover:
         return self._state.member(self._partner)
 
     def _begin(self, context: Context, partner: Member) -> None:
-        self._origin = self._state = context.state
+        self._origin = context.state
+        self._state = with_eviction(context.state, partner.name, context)
         self._partner = partner.name
         # The prefix of agent run IDs. It must differ from every term and earlier
         # attempt, whose late results would otherwise match.
         self._serial = -round(context.now * 1000)
-        if partner.state is MemberState.ONLINE:
-            silence = context.now - context.membership.peers.get(partner.name).heard_at
-            self._apply(
-                Evict(
-                    node=partner.name,
-                    session=partner.session,
-                    reason=f"heartbeat timeout after {silence:.1f} s of silence",
-                    wall=context.wall,
-                )
-            )
         # Even if the partner holds no resources, it can vote until it is fenced.
         members = (
             replace(each, state=MemberState.LOST) if each.name == partner.name else each

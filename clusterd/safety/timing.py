@@ -112,6 +112,8 @@ PROFILES = {each.name: each for each in (ULTRAFAST, FASTEST, FAST, DEFAULT, SLOW
 DRIFT_MAX = 0.2
 FROZEN_MAX = 30.0
 """Seconds after the end of a lease for which its resources may stay frozen."""
+STOP_WAIT = 15.0
+"""Seconds that an exiting daemon may take to hand over its vote and its resources."""
 MIN_ADDRESS_LIFETIME = 1.0
 """The kernel counts the lifetime of an address in whole seconds."""
 

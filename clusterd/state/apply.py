@@ -18,9 +18,11 @@ from clusterd.state.fail_counts import advance_backoff
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.files import remove_file, roll_back_file, set_file
 from clusterd.state.formats import finalize
+from clusterd.state.isolation import report_isolation
 from clusterd.state.load_balancers.commands import report_proxy, set_drain
 from clusterd.state.load_balancers.update import update_balancers
 from clusterd.state.operations import intend
+from clusterd.state.pair import set_tiebreaker
 from clusterd.state.promotions import track_promotions
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -136,6 +138,10 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.release(state, command)
         case commands.ReportThaw():
             return membership.report_thaw(state, command)
+        case commands.ReportIsolation():
+            return report_isolation(state, command)
+        case commands.SetTiebreaker():
+            return set_tiebreaker(state, command)
         case commands.ChangeSessions(parts=parts):
             for part in parts:
                 state, _ = _dispatch(state, part)

@@ -83,7 +83,7 @@ def _saved_member(member: Member) -> Member:
         raft_id=0,
         address=member.address,
         is_witness=member.is_witness,
-        has_vote=member.has_vote,
+        has_vote=member.has_vote or member.is_vote_suspended,
         is_remote=member.is_remote,
     )
 

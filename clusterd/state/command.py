@@ -21,6 +21,7 @@ from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 from clusterd.model.status import Hold, HoldKind, Move, Operation
+from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing import Timing
 from clusterd.state.replicated import Replicated
@@ -324,6 +325,8 @@ class SetVote:
     has_vote: bool
     author: str = ""
     wall: float = 0.0
+    is_temporary: bool = False
+    """One of two nodes suspends its vote, or takes a suspended one back (format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -497,6 +500,28 @@ class ReportThaw:
     node: NodeName
     seconds: float
     wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportIsolation:
+    """Probe on `node` what it may have started or stopped without quorum (format 4).
+
+    `seconds` is 0 from a new daemon, which cannot know what its predecessor did.
+    `started` has the operations that started what it believes to be running.
+    """
+
+    node: NodeName
+    seconds: float = 0.0
+    started: tuple[Operation, ...] = ()
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SetTiebreaker:
+    """Replace the tie-breaker's round if it has the token `replaces` (format 4)."""
+
+    round: TiebreakerRound | None = None
+    replaces: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -682,6 +707,8 @@ Command: TypeAlias = (
     | SetSecret
     | ExpireUsers
     | ReportThaw
+    | ReportIsolation
+    | SetTiebreaker
 )
 
 

@@ -127,6 +127,8 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.Release: _Row(Replan.CONDITIONAL, Scope.NAMED, _node, _ANY),
     c.ChangeSessions: _Row(Replan.ALWAYS, Scope.NAMED, _none, _ANY),
     c.ReportThaw: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
+    c.ReportIsolation: _Row(Replan.ALWAYS, Scope.NAMED, _node, _NO_WITNESS),
+    c.SetTiebreaker: _Row(Replan.NEVER, Scope.NAMED, _none, _NO_WITNESS),
     c.StartFencing: _Row(Replan.NEVER, Scope.NAMED, _target, _ANY),
     c.EndFencing: _Row(Replan.CONDITIONAL, Scope.NAMED, _target, _ANY),
     # Credentials and the audit log, which the scheduler does not see.

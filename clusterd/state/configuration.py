@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.exclusive import activating_operation, release_of
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.remote_placement import placement_refusal
@@ -110,6 +111,15 @@ def _refuse_exclusive(state: Replicated, new: Configuration) -> Refused | None:
 
     It would run twice if that node is offline, and not at all if it is lost.
     """
+    away = [e for e in state.hosts if e.state is not MemberState.ONLINE]
+    for name in sorted(started_without_quorum(state.configuration)):
+        node = next((each.name for each in away if not each.is_remote), None)
+        if node is not None and _is_exclusive(new, name):
+            return not_safe(
+                f"{name} cannot give up `on-doubt: start`: {node} is not online, and"
+                " would start it whenever it runs without contact",
+                hint=f"wait for {node}, or: clusterctl node remove {node}",
+            )
     absent = (m.name for m in state.members if m.state is not MemberState.ONLINE)
     for node in absent if state.format >= FORMAT_3 else ():
         for history in state.status.histories_on(node):

@@ -44,6 +44,9 @@ ProblemKind = Literal[
     "secret-behind",
     "link-impaired",
     "lease-lost",
+    "isolated",
+    "recovery-paused",
+    "tiebreaker-unusable",
     "node-pending",
     "node-down",
     "node-stalled",
@@ -330,6 +333,8 @@ class StatusDocument(TypedDict):
     These nodes know the whole cluster.
 
     `waits`: present only while recovery is waiting for something.
+
+    `notes`: risks that the configuration accepts on purpose, if there are any.
     """
 
     cluster: str
@@ -355,6 +360,7 @@ class StatusDocument(TypedDict):
     last_known: NotRequired[bool]
     full_members: NotRequired[list[str]]
     waits: NotRequired[list[WaitDocument]]
+    notes: NotRequired[list[str]]
 
 
 Verdict = Literal["ok", "warning", "error"]

@@ -8,10 +8,13 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.fencing import Fencing
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.safety.timing import REMOTE
+from clusterd.state.replicated import Replicated
 
 REACHABLE_WITHIN = 1.0
 """Seconds since a member's last renewal within which its vote counts as reachable."""
@@ -119,6 +122,22 @@ class Link:
     trouble: str = ""
 
 
+RECOVER_HINT = (
+    "start the other node; if it is lost permanently: clusterctl cluster recover"
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TakeoverView:
+    """What one of two nodes does about its silent partner (`node.two_node`)."""
+
+    partner: NodeName
+    obstacle: str = ""
+    """Why neither fencing nor `confirm-off` lets it continue alone; usually empty."""
+    fencings: tuple[Fencing, ...] | None = None
+    """The fencing history with its attempts, which are not committed."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalView:
     """What this node currently observes. Ages are seconds on its boot-time clock.
@@ -175,6 +194,10 @@ class LocalView:
     """The seconds that a write of the Raft log takes on each full member."""
     broken_links: frozenset[tuple[NodeName, NodeName]] = frozenset()
     """Pairs of other members that we hear; the first does not hear the second."""
+    takeover: TakeoverView | None = None
+    tiebreaker: Mapping[NodeName, TiebreakerReport] = field(default_factory=dict)
+    isolated: Replicated | None = None
+    """The private state in which this node manages resources without quorum."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

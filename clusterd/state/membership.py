@@ -421,13 +421,23 @@ def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
             f"{member.name} is a witness (a node that only votes), so its vote cannot"
             " be removed"
         )
-    changed = replace(member, has_vote=command.has_vote)
+    if command.is_temporary and not (
+        member.is_vote_suspended if command.has_vote else member.has_vote
+    ):
+        return state, Accepted(index=state.index)  # An operator has set it meanwhile.
+    changed = replace(
+        member,
+        has_vote=command.has_vote,
+        is_vote_suspended=command.is_temporary and not command.has_vote,
+    )
     members = tuple(changed if each is member else each for each in state.members)
     if member.has_vote and not command.has_vote:
         refused = check_remaining_voters(f"without the vote of {member.name}", members)
         if refused is not None:
             return state, refused
     word = "is now a voter" if command.has_vote else "is no longer a voter"
+    if command.is_temporary:
+        word = "votes again" if command.has_vote else "has no vote until it returns"
     event = entry(
         "vote",
         f"{member.name} {word}",

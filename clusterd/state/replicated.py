@@ -20,6 +20,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.restore import RestoreRecord
 from clusterd.model.secrets import SecretRevision
 from clusterd.model.status import Status
+from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing_change import ClusterTiming
 from clusterd.state.reply import Answered
@@ -111,6 +112,8 @@ class Replicated:
     """Set from format 4 on, to stop version 0.3.0 as `excludes_format_2` does 0.2.0."""
     takeovers: Takeovers = ()
     """The latest times that a node replaced the log without a quorum (format 4)."""
+    tiebreaker: TiebreakerRound | None = None
+    """Only `SetTiebreaker` changes it, which `node.pair` relies on (format 4)."""
 
     @property
     def awaits_confirmation(self) -> bool:
@@ -146,8 +149,10 @@ class Replicated:
     def can_lose_one(self) -> bool:
         """Tell whether the cluster can continue after losing one more online node.
 
-        With two nodes it can: the one that fences its peer continues alone.
+        With two voters it can: the one that fences its peer continues alone.
         """
+        if any(each.is_vote_suspended for each in self.full_members):
+            return False
         there = [e for e in self.full_members if e.state is not MemberState.PENDING]
         voters = voting(self.full_members)
         online = sum(each.state is MemberState.ONLINE for each in voters)

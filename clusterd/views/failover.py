@@ -26,9 +26,10 @@ from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
-from clusterd.state.replicated import Replicated, voting
+from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.bans import is_banned, is_promotion_banned
+from clusterd.views.pair import lacks_takeover
 from clusterd.views.promotion import promotion_obstacles
 
 NEEDS_FENCING = (
@@ -91,17 +92,6 @@ def failover_conditions(state: Replicated) -> dict[tuple[str, str], str]:
     }
 
 
-def lacks_tiebreaker(state: Replicated) -> bool:
-    """Tell whether resources depend on two voters that cannot fence each other."""
-    configuration, voters = state.configuration, voting(state.full_members)
-    return (
-        len(voters) == 2
-        and len(state.hosts) > 1
-        and bool(configuration.resources)
-        and not configuration.has_fencing
-    )
-
-
 def failover_obstacles(
     state: Replicated,
     documents: Sequence[ResourceDocument],
@@ -114,7 +104,7 @@ def failover_obstacles(
     A resource that the operator has confined to its node (by bans, pins, standby or a
     one-node cluster) has none, except a primary that is left without a replica.
     """
-    if lacks_tiebreaker(state) and state.configuration.properties.fencing is not False:
+    if lacks_takeover(state) and state.configuration.properties.fencing is not False:
         yield Obstacle(resource="the cluster", cause=TWO_NODES, hint=TWO_NODES_HINT)
     unfenced = _unfenced(state, protection)
     has_errors = any(

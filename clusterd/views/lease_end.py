@@ -1,6 +1,6 @@
-"""Correct a node's replica for the resources that its guard stopped with the lease.
+"""Correct a node's replica for what has stopped or started there without quorum.
 
-Without quorum, the log cannot record those stops. Everything that shows where
+The log cannot record that. Everything that shows where
 resources run uses the corrected state.
 """
 
@@ -11,13 +11,16 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.resource import Release
 from clusterd.model.status import history_key
 from clusterd.state.held_resources import leased_resources
+from clusterd.state.isolation import with_isolated
 from clusterd.state.load_balancers.followed import indexes_of, instance_key
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 
 
 def observed_state(replicated: Replicated, local: LocalView) -> Replicated:
-    """Return the state without the local resources that ended with the lease."""
+    """Return the state with what has happened on this node without quorum."""
+    if local.isolated is not None:
+        replicated = with_isolated(replicated, local.isolated, local.node)
     if local.has_quorum or local.lease_valid:
         return replicated
     unreleased = {history_name(InstanceName(each)) for each in local.unreleased}

@@ -6,7 +6,13 @@ from clusterd.model.backoff import is_retryable
 from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.resource import Clone, Group, Resource, primitives_of
+from clusterd.model.resource import (
+    Clone,
+    Group,
+    Resource,
+    is_fence_device,
+    primitives_of,
+)
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.rollout import Rollout, describe_instances
 from clusterd.state.documents import (
@@ -16,7 +22,11 @@ from clusterd.state.documents import (
     ResourceDocument,
     Severity,
 )
-from clusterd.state.held_resources import leased_resources, unleased_resources
+from clusterd.state.held_resources import (
+    held_resources,
+    leased_resources,
+    unleased_resources,
+)
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import (
     DIVERGED_CAUSE,
@@ -41,8 +51,10 @@ from clusterd.views.failures import (
     restart_loops,
 )
 from clusterd.views.fencing import fencing_problems
+from clusterd.views.lease_end import observed_state
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
+from clusterd.views.pair import survivor_problems, takeover_hint, tiebreaker_problems
 from clusterd.views.problem_document import problem
 from clusterd.views.promotion import (
     outdated_hint,
@@ -87,11 +99,12 @@ def problems(
     failed: dict[ResourceName, list[Failure]] = {}
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
+    shown = state if local.isolated is None else observed_state(state, local)
     found = [
         *_unconfirmed_restore(state),
         *node_problems(state, local),
         *restart_loops(state),
-        *_resources(state, resources, failed),
+        *_resources(shown, resources, failed),
         *removed_problems(state),
         *_refused_reloads(state),
     ]
@@ -114,7 +127,13 @@ def problems(
             {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
             for e in found
         ]
-    found = [*_quorum_problems(state, local), *_unreleased(local), *found]
+    found = [
+        *_quorum_problems(state, local),
+        *survivor_problems(state, local),
+        *_unreleased(local),
+        *found,
+        *tiebreaker_problems(state, local),
+    ]
     found = [*_split_brain(local), *found, *slow_disk_problems(local)]
     return sorted(found, key=lambda each: each["severity"] != "error")
 
@@ -153,7 +172,7 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
         yield problem("stale-status", "warning", "freshness", text)
         return
     elif not local.has_quorum:
-        yield _no_quorum(state, local)
+        yield _no_quorum(local)
     else:
         if local.freshness is None or local.freshness > STALE_AFTER:
             text = "this status may be stale: no recent contact with the Raft leader"
@@ -161,6 +180,8 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
         return
     own = state.member(local.node)
     if local.lease_valid or (own is not None and own.is_witness):
+        return
+    if local.isolated is not None and not held_resources(state, local.node):
         return
     if policy in _KEEP_RUNNING:
         text = (
@@ -200,7 +221,7 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
     return f"{local.node} lost its lease (permission to run resources): {done}{rest}"
 
 
-def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
+def _no_quorum(local: LocalView) -> ProblemDocument:
     seen = local.reachable_voters()
     share = f"{len(seen)} of {len(local.voters)}"
     if local.has_majority and local.freshness is None:
@@ -216,21 +237,20 @@ def _no_quorum(state: Replicated, local: LocalView) -> ProblemDocument:
     names = f" ({', '.join(seen)})" if seen else ""
     text = f"no quorum: this node sees {share} votes{names}"
     cause = f"not reachable: {', '.join(unseen)}" if unseen else ""
-    hint = _quorum_hint(state, local, unseen)
+    hint = _quorum_hint(local, unseen)
+    if local.takeover is not None:
+        cause = "; ".join(filter(None, (cause, local.takeover.obstacle)))
+        hint = takeover_hint(local.takeover)
     return problem("no-quorum", "error", "quorum", text, cause, hint)
 
 
-def _quorum_hint(state: Replicated, local: LocalView, unseen: list[NodeName]) -> str:
+def _quorum_hint(local: LocalView, unseen: list[NodeName]) -> str:
     """Say how to regain quorum, the safest way first."""
     if not unseen:
         return "clusterctl node list"
     missing = len(local.voters) // 2 + 1 - len(local.reachable_voters())
     some = "" if missing == len(unseen) else f"{missing} of "
     back = f"start or reconnect {some}{', '.join(unseen)}"
-    peers = state.full_members
-    if len(peers) == len(local.voters) == 2 and not any(e.is_witness for e in peers):
-        command = f"clusterctl node confirm-off {unseen[0]}"
-        return f"{back}; if you are certain that {unseen[0]} is off: {command}"
     return f"{back}; if permanently lost: clusterctl cluster recover"
 
 
@@ -252,6 +272,10 @@ def _resources(
             found = _not_running(resource, by_name, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
                 found["severity"] = "error"
+            if is_fence_device(resource) and found["kind"] != "resource-failed":
+                text = f"fence device {resource.name} is not monitored"
+                cause = "no node can run it at present; it is still used for fencing"
+                found |= {"severity": "warning", "text": text, "cause": cause}
             if found["kind"] == "resource-hosts-offline" and document["running"]:
                 short.setdefault(_offline_hosts(resource, state), []).append(found)
             else:

@@ -11,7 +11,7 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Resource, names_within
+from clusterd.model.resource import Resource, is_fence_device, names_within
 from clusterd.model.status import (
     Hold,
     HoldKind,
@@ -44,6 +44,7 @@ from clusterd.views.load_balancers import (
     drain_documents,
     has_pool_outage,
 )
+from clusterd.views.pair import takeover_waits, two_holders_note
 from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.remote_status import as_remote_status, own_part
@@ -111,11 +112,13 @@ def _status_document(
         "protection": protection,
         "last_known": local.is_last_known,
     }
-    # Without quorum nothing recovers, and a problem says so.
-    if local.has_quorum and (
-        waits := wait_documents(replicated, local.overdue, operations, resources)
-    ):
+    waits = list(takeover_waits(local))
+    if local.has_quorum:  # Otherwise nothing else recovers, and a problem says so.
+        waits = wait_documents(replicated, local.overdue, operations, resources)
+    if waits:
         document["waits"] = waits
+    if note := two_holders_note(replicated):
+        document["notes"] = [note]
     return document
 
 
@@ -179,6 +182,8 @@ def _is_down(
     """
     if document["state"] == "unmanaged" or not document["expected"]:
         return False
+    if is_fence_device(resource):
+        return False  # Any node can use it; running it only monitors it.
     if document["running"]:
         return lacks_promoted(resource, document, state)
     is_idle = document["state"] in ("stopped", "failed", "blocked")

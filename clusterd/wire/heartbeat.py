@@ -10,6 +10,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.lineage import Lineage
 from clusterd.model.membership import WatchdogCaveat
 from clusterd.model.names import NodeName
+from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.wire.raft import takeovers_from_wire, takeovers_to_wire
 from clusterd.wire.v1 import peers_pb2
 
@@ -43,6 +44,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         write_time=renew.write_time,
         idle_voters=renew.idle_voters,
         idle_peers=renew.idle_peers,
+        tiebreaker=_tiebreaker_to_wire(renew.tiebreaker),
     )
 
 
@@ -73,6 +75,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         write_time=wire.write_time,
         idle_voters=tuple(wire.idle_voters),
         idle_peers=tuple(map(NodeName, wire.idle_peers)),
+        tiebreaker=_tiebreaker_from_wire(wire),
     )
 
 
@@ -127,6 +130,31 @@ def lineage_from_wire(wire: peers_pb2.Renew | peers_pb2.Hello) -> Lineage | None
         return None
     takeovers = takeovers_from_wire(wire.lineage.takeovers)
     return Lineage(takeovers=takeovers, leader_term=wire.lineage.leader_term)
+
+
+def _tiebreaker_to_wire(
+    report: TiebreakerReport | None,
+) -> peers_pb2.TiebreakerReport | None:
+    if report is None:
+        return None
+    return peers_pb2.TiebreakerReport(
+        token=report.token,
+        has_won_test=report.has_won_test,
+        is_used_up=report.is_used_up,
+        fault=report.fault,
+    )
+
+
+def _tiebreaker_from_wire(renew: peers_pb2.Renew) -> TiebreakerReport | None:
+    if not renew.HasField("tiebreaker"):
+        return None
+    wire = renew.tiebreaker
+    return TiebreakerReport(
+        token=wire.token,
+        has_won_test=wire.has_won_test if wire.HasField("has_won_test") else None,
+        is_used_up=wire.is_used_up,
+        fault=wire.fault,
+    )
 
 
 def _saved_to_wire(saved: Saved | None) -> peers_pb2.Saved | None:

@@ -15,6 +15,7 @@ from clusterd.model.membership import MemberKind, Proof, WatchdogCaveat
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import Role, TokenKind, User, UserToken
 from clusterd.policy.plan import plan
 from clusterd.safety.timing import DEFAULT, FAST
@@ -306,6 +307,11 @@ def record_history():
     for command in _format_3_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command
     cluster.commit(commands.ReportThaw(node="n1", seconds=2.5, wall=cluster.wall))
+    cluster.commit(commands.ReportIsolation(node="n1", seconds=4.0, wall=cluster.wall))
+    shared = TiebreakerRound(
+        token=str(1), agent="ocf:a:B", location="/mnt", voters=(1, 2)
+    )
+    cluster.commit(commands.SetTiebreaker(round=shared))
     cluster.settle()
     for command in _format_2_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command

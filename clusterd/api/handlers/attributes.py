@@ -24,6 +24,7 @@ from clusterd.state.formats import FORMAT_1
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.views.attributes import STANDBY, attribute_documents, option_document
+from clusterd.views.lease_end import observed_state
 
 methods = MethodGroup("Attributes")
 
@@ -51,7 +52,7 @@ async def list_attributes(
 
     With `deleted`, deleted attributes are listed too.
     """
-    state = context.state()
+    state = observed_state(context.state(), context.backend.live())
     found = [
         each
         for each in _attribute_documents(context, state)
@@ -117,7 +118,7 @@ def _build_change(
     """Build the change for `attribute-set`. Raises RequestRefusedError."""
     state, live = context.state(), context.backend.live()
     by = Author(context.request.author, context.backend.now_wall())
-    before = _current_values(change, state, live)
+    before = _current_values(change, observed_state(state, live), live)
     if change.name == STANDBY and change.kind in _STANDBY_KINDS and not before:
         return _build_standby_change(change, state, by)
     where = f" of {change.node}" if change.node else ""

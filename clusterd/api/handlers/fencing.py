@@ -1,6 +1,7 @@
 """API methods for fencing: status, device tests, fencing and manual confirmation."""
 
 import asyncio
+from dataclasses import replace
 from functools import partial
 
 from clusterd.api.arguments import Texts, known_member, one_line
@@ -42,20 +43,22 @@ from clusterd.state.fencing_documents import (
     TargetDocument,
 )
 from clusterd.state.held_resources import trusted_watchdog
+from clusterd.state.local_view import RECOVER_HINT
 from clusterd.state.membership import is_releasable
+from clusterd.state.pair import is_pair
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
 from clusterd.wire.peer_calls import FENCE, fence_answer
 
 methods = MethodGroup("Fencing")
 
-_TWO_NODES = 2
-
 
 @methods.add("fencing", Role.READ)
 async def get_fencing_status(context: RequestContext) -> FencingDocument:
     """Return the fence devices, the timeouts per node and the fencing history."""
-    state = context.state()
+    state, takeover = context.state(), context.backend.live().takeover
+    if takeover is not None and takeover.fencings is not None:
+        state = replace(state, fencings=takeover.fencings)
     setup = _fencing_setup(context, state)
     registry = DeviceRegistry(setup.configure)
     action = state.configuration.properties.default_fence_action
@@ -207,10 +210,14 @@ async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
             context, partial(build_confirm_off, context.request.author, node)
         )
     member = known_member(node, state)
-    if live.removal or len(live.voters) != _TWO_NODES or node == live.node:
+    if live.removal or not is_pair(state) or node == live.node:
         raise no_quorum(live)
     if live.reaches(member.name):
         raise not_safe(f"{node} is not off: it is still sending heartbeats")
+    if live.takeover is not None and live.takeover.obstacle:
+        raise request_error(
+            "E-NO-QUORUM", live.takeover.obstacle, RECOVER_HINT, Exit.NOT_SAFE
+        )
     release = _release(member, context.request.author, context.backend.now_wall())
     index = state.index
     if not context.is_dry_run:

@@ -25,8 +25,7 @@ _MIB = 1024 * 1024
 _SIZE = (1 + len(BALLOTS)) * _MIB
 _MAGIC = b"clusterd tie-breaker 1"
 _SBD_MAGIC = b"SBD_SBD_"
-_OPTIONS = ("-Z", str(_SECTOR), "-A", "1M", "-a", "0")
-"""Without asynchronous I/O, whose teardown takes longer than a whole call."""
+_GEOMETRY = ("-Z", str(_SECTOR), "-A", "1M")
 _NOT_THIS_RESOURCE = ("-223", "-226", "-227")
 """sanlock's results for a wrong magic number, lockspace name and resource name."""
 
@@ -181,7 +180,7 @@ class Disk:
         offset = (1 + BALLOTS.index(ballot)) * _MIB
         resource = f"clusterd:{self._token}.{ballot}:{self._path}:{offset}"
         done = self._execute(
-            self._sanlock, "direct", action, "-r", resource, *_OPTIONS, *options
+            self._sanlock, "direct", action, "-r", resource, *_GEOMETRY, *options
         )
         lines = (line.partition(" ") for line in done.stdout.splitlines())
         fields = {name: value for name, _, value in lines}

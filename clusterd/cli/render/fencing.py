@@ -61,6 +61,10 @@ def _headline(document: FencingDocument) -> Line:
         return line(Span(text, Style.WARN))
     if problems:
         return line(Span(f"cannot be fenced: {', '.join(problems)}", Style.BAD))
+    ended = {e["target"]: e for e in document["fencings"] if e["state"] != "pending"}
+    if failed := [name for name, each in ended.items() if each["state"] == "failed"]:
+        text = f"the latest attempt to fence {', '.join(failed)} has failed"
+        return line(Span(text, Style.BAD))
     return line(Span("every node can be fenced", Style.GOOD))
 
 

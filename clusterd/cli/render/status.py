@@ -79,6 +79,9 @@ def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
     if document["holds"]:
         parts.append(_notes("HOLDS", _holds(document, layout), layout.width))
     if not layout.only_problems:
+        if texts := document.get("notes"):
+            notes = [_Note(Span("-", Style.DIM), each, "") for each in texts]
+            parts.append(_notes("NOTES", notes, layout.width))
         if layout.by != "node" and document["nodes"]:
             parts.append(_nodes(document, layout))
         if document["resources"] or layout.by == "node":

@@ -46,6 +46,7 @@ from clusterd.node.inputs import (
     GuardStalled,
     Input,
     ReleaseRequested,
+    RemovalReported,
 )
 from clusterd.node.interface import Machine
 from clusterd.node.settings import NodeSettings
@@ -340,6 +341,7 @@ class BaseEngine(ABC, Generic[M_co]):
             text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
             self._log(Note(name="removed", level=Level.ERROR, text=text))
         self._removal_reporter = reporter
+        self._feed(RemovalReported())
 
     def _on_runner(self, event: ExecutorInput) -> None:
         if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):

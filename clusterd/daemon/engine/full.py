@@ -3,7 +3,9 @@
 `Engine` connects them to the node's I/O-free logic, `NodeMachine`.
 """
 
+import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 
 from clusterd.daemon.engine.agent_metadata import MetadataCache
@@ -43,13 +45,16 @@ from clusterd.node.inputs import (
     RaftReceived,
     RecoveryRequested,
     RemoteReceived,
+    StopRequested,
 )
 from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.messages import ToVoter
 from clusterd.raft.message import Message
-from clusterd.safety.timing import parse_timing
+from clusterd.safety.timing import STOP_WAIT, parse_timing
 from clusterd.state.enrolment import is_restricted_witness
 from clusterd.state.reply import Accepted, Reply
+
+_STOP_POLL = 0.02
 
 
 class Engine(BaseEngine[NodeMachine]):
@@ -131,6 +136,7 @@ class Engine(BaseEngine[NodeMachine]):
             planner=self.planner,
             fencing=self.fencing,
             proxies=self.proxies,
+            call_agent=self.call_agent,
             perform_local=self._perform_local,
         )
         self._dispatcher = dispatcher = EffectDispatcher(adapters, self._feed)
@@ -153,6 +159,14 @@ class Engine(BaseEngine[NodeMachine]):
         if self.identity.is_witness:
             boot = f"{machine_boot_id()}.{self.machine.settings.instance}"
             self.runtime.feed(RunnerAttached(boot=boot))
+
+    async def prepare_exit(self) -> None:
+        """Hand over the vote of one of two nodes, and what has `on-doubt: start`."""
+        self.runtime.feed(StopRequested())
+        with suppress(TimeoutError):
+            async with asyncio.timeout(STOP_WAIT):
+                while not self.machine.may_stop(steady_time()):  # noqa: ASYNC110  # The peer's silence has no event.
+                    await asyncio.sleep(_STOP_POLL)
 
     async def stop(self) -> None:
         """Stop the engine; resources, the runner and the guard keep running."""

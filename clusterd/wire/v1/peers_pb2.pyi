@@ -66,7 +66,7 @@ class Pong(_message.Message):
     def __init__(self, stamp: _Optional[float] = ...) -> None: ...
 
 class Renew(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time", "idle_voters", "idle_peers")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time", "idle_voters", "idle_peers", "tiebreaker")
     class HeardEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -98,6 +98,7 @@ class Renew(_message.Message):
     WRITE_TIME_FIELD_NUMBER: _ClassVar[int]
     IDLE_VOTERS_FIELD_NUMBER: _ClassVar[int]
     IDLE_PEERS_FIELD_NUMBER: _ClassVar[int]
+    TIEBREAKER_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -122,7 +123,20 @@ class Renew(_message.Message):
     write_time: float
     idle_voters: _containers.RepeatedScalarFieldContainer[int]
     idle_peers: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ..., idle_voters: _Optional[_Iterable[int]] = ..., idle_peers: _Optional[_Iterable[str]] = ...) -> None: ...
+    tiebreaker: TiebreakerReport
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ..., idle_voters: _Optional[_Iterable[int]] = ..., idle_peers: _Optional[_Iterable[str]] = ..., tiebreaker: _Optional[_Union[TiebreakerReport, _Mapping]] = ...) -> None: ...
+
+class TiebreakerReport(_message.Message):
+    __slots__ = ("token", "has_won_test", "is_used_up", "fault")
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    HAS_WON_TEST_FIELD_NUMBER: _ClassVar[int]
+    IS_USED_UP_FIELD_NUMBER: _ClassVar[int]
+    FAULT_FIELD_NUMBER: _ClassVar[int]
+    token: str
+    has_won_test: bool
+    is_used_up: bool
+    fault: str
+    def __init__(self, token: _Optional[str] = ..., has_won_test: _Optional[bool] = ..., is_used_up: _Optional[bool] = ..., fault: _Optional[str] = ...) -> None: ...
 
 class Lineage(_message.Message):
     __slots__ = ("takeovers", "leader_term")

@@ -25,8 +25,10 @@ from clusterd.model.note import Note
 from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Meta, OperationSpec, Primitive, Release
 from clusterd.node.effects import (
+    AnnounceAddresses,
     CallFenceAgent,
     CallGate,
+    CallTiebreaker,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -68,6 +70,7 @@ from clusterd.policy.plan import plan
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.machine import Restored
 from clusterd.safety.timing import FAST, Timing
+from clusterd.sim.tiebreaker import TiebreakerStorage
 from clusterd.state.apply import apply
 from clusterd.state.command import (
     AddMember,
@@ -178,6 +181,9 @@ class Computer:
         default_factory=lambda: defaultdict(FakeProxy)
     )
     """By load balancer."""
+    tiebreaker: TiebreakerStorage = field(default_factory=TiebreakerStorage)
+    """Tests give both nodes the same one."""
+    announced: list[tuple[float, str]] = field(default_factory=list)
 
     def run(self, effect: RunAgent, wall: float) -> AgentExited:
         """Execute a run, or repeat the result of a known one."""
@@ -542,6 +548,12 @@ class World:
                 self._queue.append((name, FenceAgentsDescribed(traits=self.traits)))
             case SyncProxy() | CallGate() | RemoveProxySpec():
                 self._call_proxy(name, effect)
+            case CallTiebreaker():
+                if (answer := computer.tiebreaker.call(effect)) is not None:
+                    self._queue.append((name, answer))
+            case AnnounceAddresses(starts=starts):
+                present = (e.instance for e in starts if e.instance in computer.active)
+                computer.announced += [(self.now, each) for each in present]
             case SetTimeouts():
                 pass
             case Connect(peers=peers):

@@ -422,7 +422,7 @@ ELSEWHERE = {
     "unit/node/test_virtual_watchdog.py::test_failover_relies": """
         properties.trust-vm-watchdog
     """,
-    "unit/config/test_pair_settings.py::test_unsafe_or_incomplete": """
+    "unit/node/test_tiebreaker.py::test_configured_agent": """
         properties.tiebreaker properties.tiebreaker-agent
     """,
     "unit/node/test_load_balancer_placement.py::test_address_runs": "root.load-balancers",

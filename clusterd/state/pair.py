@@ -1,0 +1,48 @@
+"""The replicated state of two nodes: suspended votes and the tie-breaker's round."""
+
+from dataclasses import replace
+
+from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.model.exclusive import configured_on_doubt
+from clusterd.model.membership import Member
+from clusterd.model.names import NodeName
+from clusterd.model.resource import OnDoubt
+from clusterd.state.command import SetTiebreaker
+from clusterd.state.held_resources import leased_resources
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Reply, not_safe
+
+_STOPPING_POLICIES = (NoQuorumPolicy.DEMOTE, NoQuorumPolicy.FENCE)
+
+
+def is_pair(state: Replicated) -> bool:
+    """Tell whether there are exactly two full members, and neither is a witness."""
+    members = state.full_members
+    return len(members) == 2 and not any(each.is_witness for each in members)
+
+
+def partner_of(state: Replicated, node: NodeName) -> Member | None:
+    """Return the other node of a pair; None if `node` is not part of one."""
+    if not is_pair(state):
+        return None
+    others = [each for each in state.full_members if each.name != node]
+    return others[0] if len(others) == 1 else None
+
+
+def must_stop_without_quorum(state: Replicated, node: NodeName) -> bool:
+    """Tell whether the operator wants a resource on `node` stopped even in a pair."""
+    configuration = state.configuration
+    by_policy = configuration.properties.no_quorum_policy in _STOPPING_POLICIES
+    return any(
+        by_policy or configured_on_doubt(configuration, name) is OnDoubt.STOP
+        for name in leased_resources(state, node)
+    )
+
+
+def set_tiebreaker(
+    state: Replicated, command: SetTiebreaker
+) -> tuple[Replicated, Reply]:
+    """Replace the round, unless another command has replaced it first."""
+    if command.replaces != (state.tiebreaker.token if state.tiebreaker else ""):
+        return state, not_safe("the tie-breaker's round has changed")
+    return replace(state, tiebreaker=command.round), Accepted(index=state.index)

@@ -1,0 +1,196 @@
+"""`on-doubt: start`: a node that hears no other node runs the resource."""
+
+import pytest
+
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.node.inputs import RemovalReported
+from clusterd.state.command import Configure, SetAttributes
+from clusterd.state.reply import Accepted, Refused
+from tests.unit.node.configured import loaded, running
+from tests.unit.node.harness import N1, N2, N3, WALL
+from tests.unit.node.pairs import (
+    other,
+    pair,
+    power_off,
+    problems,
+    shut_down,
+    status,
+)
+
+SITE = """
+resources:
+  vip: {agent: test:Echo, operations: {monitor: {interval: 1s}}}
+  web: {agent: test:Echo}
+  proxy: {agent: test:Echo}
+  db: {agent: test:Echo, meta: {release: process}}
+groups: {site: {members: [vip, web], meta: {on-doubt: start, stickiness: 1000}}}
+clones: {proxies: {resource: proxy}}
+constraints:
+  order: [{first: proxies, then: site}]
+  location:
+    - {resource: site, prefers: %s}
+    - {resource: db, prefers: n1}
+    - {resource: site, when: {attribute: gateway, test: eq, value: "0"}, score: -inf}
+"""
+EITHER = pytest.mark.parametrize("holder", [N1, N2])
+
+
+def set_gateway(world, node, value):
+    kind = AttributeKind.TRANSIENT
+    change = AttributeChange(node=node, name="gateway", kind=kind, value=value)
+    command = SetAttributes(changes=(change,), agent="check")
+    assert isinstance(world.request(node, command), Accepted)
+
+
+def changes(world, node):
+    runs = world.computers[node].executed
+    return [f"{e.action} {e.instance}" for e in runs if e.action != "monitor"]
+
+
+def forget_calls(world):
+    for each in world.computers.values():
+        each.executed.clear()
+
+
+@EITHER
+def test_survivor_starts_the_group_and_commits_nothing(holder):
+    world, survivor = pair(SITE % holder), other(holder)
+    index = world.state(survivor).index
+    forget_calls(world)
+    power_off(world, holder)
+    world.until(lambda: "web" in world.computers[survivor].active, 3.5)
+    assert changes(world, survivor) == ["start vip", "start web"]
+    assert world.state(survivor).index == index
+    document = status(world, survivor)
+    assert [e["nodes"] for e in document["resources"] if e["name"] == "site"] == [
+        [survivor]
+    ]
+    assert "isolated" in problems(world, survivor)
+    world.start(holder)
+    world.run(10.0)
+    assert world.holders() == [survivor], "it is sticky"
+    assert "start vip" not in changes(world, holder)
+    assert problems(world, holder).keys() == {"no-failover"}, "of `db`"
+    assert "two holders of vip, web" in status(world, holder)["notes"][0]
+
+
+@EITHER
+def test_loss_of_the_idle_node_changes_nothing_on_the_holder(holder):
+    world = pair(SITE % holder)
+    forget_calls(world)
+    power_off(world, other(holder))
+    world.run(30.0)
+    world.start(other(holder))
+    world.run(30.0)
+    assert changes(world, holder) == []
+    assert "start vip" not in changes(world, other(holder))
+
+
+@EITHER
+@pytest.mark.parametrize("seconds", [3.6, 4.5, 5.3, 60.0])
+def test_one_holder_remains_on_contact_and_announces(holder, seconds):
+    world = pair(SITE % holder)
+    forget_calls(world)
+    world.split = True
+    world.run(seconds)
+    assert world.holders() == [N1, N2]
+    world.split = False
+    resolved = world.until(lambda: world.holders() == [holder], 1.0)
+    world.run(5.0)
+    assert changes(world, holder) == []
+    assert changes(world, other(holder))[2:] == ["stop web", "stop vip"]
+    assert any(at >= resolved for at, _ in world.computers[holder].announced)
+    assert "isolated" in {each.kind for each in world.state(N1).history}
+    assert problems(world, N1).keys() == {"no-failover"}
+
+
+@pytest.mark.parametrize("is_clean", [False, True])
+def test_node_that_boots_alone_starts_the_clone_and_the_group(is_clean):
+    world = pair(SITE % N1)
+    if is_clean:
+        shut_down(world, N2)
+    for name in (N2, N1):
+        power_off(world, name)
+    world.start(N2)
+    world.run(9.0)
+    assert not world.computers[N2].active, "it first waits for its peer"
+    world.run(2.0)
+    running_there = {e.partition(":")[0] for e in world.computers[N2].active}
+    assert running_there == {"proxy", "vip", "web"}
+
+
+def test_isolated_node_restarts_a_failed_resource():
+    world = pair(SITE % N1)
+    power_off(world, N2)
+    world.run(5.0)
+    world.computers[N1].active.discard("vip")
+    world.until(lambda: world.holders() == [N1], 2.0)
+
+
+def test_attributes_decide_while_isolated_and_reach_the_log_afterwards():
+    world = pair(SITE % N1)
+    world.split = True
+    world.run(5.0)
+    set_gateway(world, N1, "0")
+    world.until(lambda: world.holders() == [N2], 2.0)
+    forget_calls(world)
+    world.split = False
+    world.run(5.0)
+    assert changes(world, N1) == changes(world, N2) == []
+    assert [e.value for e in world.state(N2).status.attributes_on(N1)] == ["0"]
+
+
+def test_daemon_restart_does_not_hide_what_was_started():
+    world = pair(SITE % N1)
+    world.split = True
+    world.run(5.0)
+    world.kill(N2)
+    world.split = False
+    world.start(N2)
+    world.until(lambda: world.holders() == [N1], 2.0)
+
+
+def test_removed_node_stops_what_it_has_started():
+    world = pair(SITE % N1)
+    world.split = True
+    world.run(5.0)
+    world.feed(N2, RemovalReported())
+    world.run(1.0)
+    assert not world.computers[N2].active
+
+
+def test_one_of_three_starts_it_only_if_it_hears_nobody():
+    world = running("nodes: {n1: {}, n2: {}, n3: {}}\n" + SITE % N1)
+    world.passes = lambda one, two, _: {one, two} != {N1, N3}
+    world.run(8.0)
+    assert world.holders() == [N1]
+    world.passes, world.cut = lambda *_: True, {N3}
+    world.run(8.0)
+    assert world.holders() == [N1, N3]
+    plain = loaded("resources: {vip: {agent: test:Echo}}")
+    reply = world.request(N1, Configure(text="", configuration=plain, wall=WALL))
+    assert isinstance(reply, Refused)
+    assert "n3 is not online" in reply.text
+    world.cut = set()
+    world.until(lambda: world.holders() == [N1], 3.0)
+
+
+@EITHER
+def test_daemon_that_exits_hands_the_resources_over(holder):
+    world = pair(SITE % holder)
+    shut_down(world, holder)
+    world.run(0.5)
+    assert world.holders() == [other(holder)]
+    world.start(holder)
+    world.run(5.0)
+    assert not world.state(holder).status.holds
+
+
+def test_isolated_daemon_that_exits_stops_the_resources():
+    world = pair(SITE % N1)
+    power_off(world, N2)
+    world.run(5.0)
+    shut_down(world, N1)
+    assert not world.holders()
+    world.start(N1)
+    world.until(lambda: world.holders() == [N1], 11.0)

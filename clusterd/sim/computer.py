@@ -14,8 +14,10 @@ from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level
 from clusterd.model.resource import Release
 from clusterd.node.effects import (
+    AnnounceAddresses,
     CallFenceAgent,
     CallGate,
+    CallTiebreaker,
     Connect,
     DescribeFenceAgents,
     Effect,
@@ -69,6 +71,7 @@ from clusterd.sim.proxy import Proxy
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.runner import Runner
 from clusterd.sim.scenario import HAPROXY, STOP_TIMEOUTS, VIP
+from clusterd.sim.tiebreaker import Access
 from clusterd.sim.watchdog import Watchdog
 from clusterd.state.replicated import Replicated
 
@@ -123,6 +126,8 @@ _Rare: TypeAlias = (
     | DescribeFenceAgents
     | SyncProxy
     | CallGate
+    | CallTiebreaker
+    | AnnounceAddresses
     | RemoveProxySpec
     | SendRemote
     | SendVoter
@@ -162,6 +167,7 @@ class Computer:
         self._peers: frozenset[NodeName] = frozenset()
         self.is_decommissioned = False
         self.has_mains = True
+        self.storage_access = Access.NORMAL
         self.disk = Disk(
             env.loop,
             SeededRandom(env.seed, f"disk-{serial}"),
@@ -493,6 +499,13 @@ class Computer:
                 self._env.power.perform(effect, self.feed)
             case Connect(peers=peers):
                 self._peers = frozenset(peers)
+            case CallTiebreaker():
+                assert self.daemon is not None, "it has just returned the effect"
+                self._env.tiebreaker.call_later(
+                    effect, self.storage_access, self.loop, self._rng, self.daemon.feed
+                )
+            case AnnounceAddresses():
+                pass  # There are no neighbours.
             case SetTimeouts():
                 pass  # Links have no timeouts here, and `GuardLink` asks the machine.
             case Respond():

@@ -27,6 +27,7 @@ from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.network import Network
 from clusterd.sim.power_switch import PowerSwitch
+from clusterd.sim.tiebreaker import TiebreakerStorage
 from clusterd.sim.trace import Trace
 from clusterd.state.replicated import Replicated
 
@@ -108,6 +109,7 @@ class Environment:
     truth: GroundTruth
     agents: Agents
     power: PowerSwitch
+    tiebreaker: TiebreakerStorage
     trace: Trace
     codec: Codec
     build: NodeFactory

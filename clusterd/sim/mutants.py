@@ -9,6 +9,7 @@ from clusterd.sim import mutants_balancer as balancer
 from clusterd.sim import mutants_fencing as fencing
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
+from clusterd.sim import mutants_pair as pair
 from clusterd.sim import mutants_planning as planning
 from clusterd.sim import mutants_raft as raft
 from clusterd.sim import mutants_recovery as recovery
@@ -20,6 +21,7 @@ from clusterd.sim.environment import NodeFactory
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
 from clusterd.sim.scenario import Focus, Scenario, Theme
+from clusterd.sim.tiebreaker import StorageKind
 from clusterd.state.formats import FORMAT
 
 
@@ -82,6 +84,15 @@ def _with_watchdog(enforcer: type[LeaseEnforcer], kind: Kind) -> Product:
 def _of_two(build: NodeFactory) -> Product:
     """Return a mutant that shows only in a two-node cluster without a witness."""
     return Product(build=build, theme=Theme.LEASES, nodes=2)
+
+
+def _in_pair(product: Product, focus: Focus) -> Product:
+    """Return a mutant that one kind of fault shows with two nodes."""
+    return replace(_in_focus(product, focus), nodes=2)
+
+
+def _with_tiebreaker(build: NodeFactory, kind: StorageKind) -> Product:
+    return _in_pair(Product(build=build, tiebreaker=kind), Focus.GAP)
 
 
 def _with_remotes(product: Product) -> Product:
@@ -249,6 +260,22 @@ MUTANTS: Final = {
     "waits-for-hung-guard": _in_focus(_WAITS_FOR_EVER, Focus.HUNG_GUARD),
     "discards-outdated-plans": _in_attribute_stream(planning.DiscardsOutdatedPlans),
     "plans-for-every-attribute": _in_attribute_stream(planning.PlansForEveryAttribute),
+    # Two nodes.
+    "needs-its-partner": _in_pair(
+        Product(build=pair.NeedsItsPartner), Focus.LOST_PARTNER
+    ),
+    "renews-among-three": _in_leases(pair.RenewsAmongThree),
+    "waits-from-last-ack": _in_pair(
+        Product(build=pair.WaitsFromLastAck), Focus.UNHEARD_VOTER_CHANGE
+    ),
+    "renews-despite-tiebreaker": _with_tiebreaker(
+        pair.RenewsDespiteTiebreaker, StorageKind.SHARED
+    ),
+    "assumes-its-claim": _with_tiebreaker(pair.AssumesItsClaim, StorageKind.SHARED),
+    "arms-untested": _with_tiebreaker(pair.ArmsUntested, StorageKind.LYING),
+    "hides-its-isolation": _in_pair(
+        Product(build=pair.HidesItsIsolation, chooses_availability=True), Focus.GAP
+    ),
     # Load balancers.
     "drains-for-ever": _with_balancer(balancer.DrainsForEver),
     "drains-old-writer": _with_balancer(balancer.DrainsOldWriter),

@@ -362,7 +362,7 @@ class GoesOnUnproven(NodeMachine):
                 release = Release(
                     node=each.name, session=each.session, proof=Proof.CONFIRMED
                 )
-                self._takeover.confirm_off(release, self._context())
+                self._takeover.submit(release, self._context())
         return effects
 
 

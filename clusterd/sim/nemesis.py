@@ -26,6 +26,7 @@ from clusterd.sim.host_faults import (
 from clusterd.sim.lease_faults import LeaseFaults
 from clusterd.sim.network import Conditions, Network, between
 from clusterd.sim.node_replacement import NodeReplacement
+from clusterd.sim.pair_faults import PairFaults
 from clusterd.sim.partition_faults import PartitionFaults
 from clusterd.sim.promotable_clone import DB
 from clusterd.sim.replication import Replication
@@ -192,6 +193,8 @@ class Nemesis:
             Focus.HUNG_GUARD: lambda: hang_guard(self._victim(), scenario.watchdog),
             Focus.FALSE_STOP: self._fake_stops,
             Focus.GAP: self._gap,
+            Focus.LOST_PARTNER: lambda: self._pair_faults().lose_partner(),
+            Focus.UNHEARD_VOTER_CHANGE: self._change_voters_unheard,
             Focus.CRASHED_PRIMARY: lambda: database.crash_primary(targets.agents),
             Focus.RESTARTED_PRIMARY: lambda: database.restart_by_hand(targets.agents),
             Focus.LOST_SUCCESSOR: database.lose_successor,
@@ -275,7 +278,27 @@ class Nemesis:
             kinds.append((12, self._strand_remotes))
         if self._scenario.has_balancer:
             kinds.append((25, self._bad_proxy))
+        if len(self._scenario.nodes) == 2 or self._scenario.chooses_availability:
+            kinds.append((20, lambda: self._pair_faults().shut_down()))
+        if len(self._scenario.nodes) == 2:
+            kinds.append((4, self._change_voters_unheard))
+        if self._scenario.tiebreaker is not None:
+            kinds.append((20, lambda: self._pair_faults().impair_storage()))
         return self._rng.weighted(kinds)()
+
+    def _pair_faults(self, victim: Computer | None = None) -> PairFaults:
+        full = {n: e for n, e in self._targets.computers.items() if not e.is_remote}
+        return PairFaults(
+            self._scenario, full, victim or self._full_victim(), self._rng
+        )
+
+    def _change_voters_unheard(self) -> Fault:
+        targets = self._targets
+        holder = targets.computers[self._holder_and_others()[0]]
+        if holder.is_remote or targets.replacement.is_busy:
+            return Fault(text="no voter change")
+        faults = self._pair_faults(holder)
+        return faults.change_voters_unheard(targets.network, targets.workload)
 
     def _victim(self) -> Computer:
         """Pick a machine, with a bias toward the coordinator."""

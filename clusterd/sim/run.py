@@ -47,8 +47,10 @@ from clusterd.sim.replication import Replication
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import DRAIN_TIMEOUTS, STOP_TIMEOUTS, Focus, Scenario, Theme
 from clusterd.sim.status_checker import Describe, StatusChecker
+from clusterd.sim.tiebreaker import StorageKind, TiebreakerStorage
 from clusterd.sim.timing_changes import TimingChanges, incomplete_changes
 from clusterd.sim.trace import Trace
+from clusterd.sim.two_holders_checker import TwoHolders
 from clusterd.sim.vote_changes import VoteChanges
 from clusterd.sim.workload import Workload
 from clusterd.state.replicated import Replicated
@@ -113,6 +115,8 @@ class Product:
     describe: Describe = status_document
     """Builds the status document."""
     needs_attribute_stream: bool = False
+    tiebreaker: StorageKind | None = None
+    chooses_availability: bool = False
 
 
 class Run:
@@ -196,6 +200,10 @@ class Run:
             scenario, self._loop, self._workload, self._full_members
         )
         self._fenced = FencedIsOff(self._computers)
+        self._tiebreaker = TiebreakerStorage(scenario.tiebreaker or StorageKind.SHARED)
+        self._two_holders = TwoHolders(
+            self._loop, scenario.timing, self._truth, self._nemesis.calm_since
+        )
         self._checkers.on_committed = self._committed
         self._converged_in = 0.0
         self._machines_made = 0
@@ -232,6 +240,7 @@ class Run:
         self._status.committed(state)
         self._stream.committed(state)
         self._fenced.committed(state)
+        self._two_holders.committed(state)
         self._replication.committed(state)
         self._former_primaries.committed(state)
 
@@ -245,7 +254,10 @@ class Run:
             self._replication.begin()
         if self._scenario.has_balancer:
             HeldStopChecker(self._scenario, self._loop, self._full_members).check()
-        self._vote_changes.begin()
+        if self._scenario.chooses_availability:
+            self._two_holders.begin()
+        if self._scenario.focus not in (Focus.LOST_PARTNER, Focus.UNHEARD_VOTER_CHANGE):
+            self._vote_changes.begin()
         self._timing_changes.begin()
         self._loop.run(self._scenario.activity)
         self._nemesis.end()
@@ -314,6 +326,7 @@ class Run:
             truth=self._truth,
             agents=self._agents,
             power=self._power,
+            tiebreaker=self._tiebreaker,
             trace=self._trace,
             codec=self._codec,
             build=self._product.build,
@@ -409,6 +422,7 @@ def _has_log_of(node: NodeMachine, other: NodeMachine) -> bool:
 
 
 def _describe(scenario: Scenario) -> str:
+    storage = scenario.tiebreaker
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
@@ -423,6 +437,9 @@ def _describe(scenario: Scenario) -> str:
         f"{', combined faults' if scenario.has_combinations else ''}"
         f"{', synchronous replication' * scenario.is_synchronous}"
         f"{', a load balancer' if scenario.has_balancer else ''}"
+        f"{f', a {storage.value} tie-breaker' if storage else ''}"
+        f"{', on-doubt: start' * scenario.chooses_availability}"
+        f"{', on-doubt: stop' * scenario.stops_without_quorum}"
         + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )
 

@@ -57,6 +57,7 @@ from clusterd.sim.promotable_clone import (
     with_promoted,
 )
 from clusterd.sim.rng import SeededRandom
+from clusterd.sim.tiebreaker import StorageKind
 from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2, FORMAT_3
 
 
@@ -94,6 +95,8 @@ class Focus(Enum):
     LAGGING_REPLICA = "lagging replica"
     LOST_SUCCESSOR = "lost successor"
     GAP = "network gap"
+    LOST_PARTNER = "lost partner"
+    UNHEARD_VOTER_CHANGE = "voter change of a node that is not heard"
 
 
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
@@ -216,6 +219,11 @@ class Scenario:
     omitted: Omissions = NO_OMISSIONS
     remotes: tuple[NodeName, ...] = ()
     """The remote members, which are not in `nodes`."""
+    tiebreaker: StorageKind | None = None
+    chooses_availability: bool = False
+    """The address has `on-doubt: start`, and so is not exclusive."""
+    stops_without_quorum: bool = False
+    """The resources have an explicit `on-doubt: stop`."""
 
     @property
     def members(self) -> tuple[NodeName, ...]:
@@ -237,7 +245,7 @@ class Scenario:
         """The exclusive primitives, with the least cautious class that ends each."""
         if self.theme is Theme.LOG:
             return {}
-        names = (VIP, *self.apps)
+        names = self.apps if self.chooses_availability else (VIP, *self.apps)
         if self.policy is not NoQuorumPolicy.STOP:
             return dict.fromkeys(names, Release.FENCE)
         return {each: _NEEDED_CLASS[self.kinds[each]] for each in names}
@@ -434,16 +442,26 @@ def configuration(
     return Configuration(
         cluster_name="sim",
         properties=Properties(
-            start_failure_is_fatal=rng.chance(0.5), no_quorum_policy=scenario.policy
+            start_failure_is_fatal=rng.chance(0.5),
+            no_quorum_policy=scenario.policy,
+            tiebreaker=_draw_location(scenario, rng),
         ),
         resource_defaults=Meta(
             stickiness=rng.pick((0, 1, 100)),
             migration_threshold=3,
+            on_doubt=OnDoubt.STOP if scenario.stops_without_quorum else None,
             failure_timeout=rng.pick((5.0, 30.0, 600.0)),
         ),
         resources=tuple(resources),
         constraints=tuple(constraints),
     )
+
+
+def _draw_location(scenario: Scenario, rng: SeededRandom) -> str | None:
+    """Return the tie-breaker of a configuration; operators change and remove it."""
+    if scenario.tiebreaker is None:
+        return None
+    return rng.weighted(((6, "/mnt/one"), (1, "/mnt/two"), (1, None)))
 
 
 def draw_balancer(scenario: Scenario, rng: SeededRandom) -> LoadBalancer:
@@ -592,6 +610,8 @@ def _exclusive(
 ) -> Primitive:
     kind = scenario.kinds[name]
     meta = Meta(release=_draw_release(kind, rng, log_format))
+    if name == VIP and scenario.chooses_availability:
+        meta = Meta(on_doubt=OnDoubt.START)
     agent = ADDRESS if kind is Kind.ADDRESS else SERVICE
     return _primitive(name, agent, meta, rng, scenario.pace)
 

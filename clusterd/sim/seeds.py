@@ -6,16 +6,19 @@ may replace the real code.
 
 from dataclasses import replace
 
+from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.run import Product, RunResult, run_scenario
-from clusterd.sim.scenario import Focus, Scenario, draw
+from clusterd.sim.scenario import Focus, Scenario, Theme, draw
+from clusterd.sim.tiebreaker import StorageKind
 from clusterd.state.formats import FORMAT
 
 STREAM_SHARE = 0.15
 """The fraction of seeds with a stream of attribute updates."""
 DATABASE_FOCUS_SHARE = 0.3
 """The fraction of seeds with a database in which it has all the faults."""
+_STORAGE = ((10, StorageKind.SHARED), (1, StorageKind.SEPARATE), (1, StorageKind.LYING))
 _DATABASE_FOCUSES = (
     Focus.CRASHED_PRIMARY,
     Focus.RESTARTED_PRIMARY,
@@ -49,6 +52,9 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     if is_real and is_plain and rng.chance(DATABASE_FOCUS_SHARE):
         focus = rng.pick(_DATABASE_FOCUSES)
     is_synchronous = focus is Focus.LAGGING_REPLICA or (is_real and rng.chance(0.5))
+    if scenario.format == FORMAT and scenario.theme is not Theme.LOG:
+        scenario = _with_pair_settings(scenario, product)
+        focus = focus or scenario.focus
     return replace(
         scenario,
         focus=focus,
@@ -57,3 +63,26 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
         has_combinations=scenario.has_combinations and is_real and focus is None,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
     )
+
+
+def _with_pair_settings(scenario: Scenario, product: Product) -> Scenario:
+    """Draw a tie-breaker and `on-doubt`, mostly for two nodes; a mutant fixes them."""
+    if product != Product():
+        return replace(
+            scenario,
+            tiebreaker=product.tiebreaker,
+            chooses_availability=product.chooses_availability,
+        )
+    rng = SeededRandom(scenario.seed, "pair")
+    share = 1.0 if len(scenario.nodes) == 2 else 0.15
+    is_plain = scenario.policy is NoQuorumPolicy.STOP and not scenario.remotes
+    scenario = replace(
+        scenario,
+        tiebreaker=rng.weighted(_STORAGE) if rng.chance(0.45 * share) else None,
+        chooses_availability=is_plain and rng.chance(0.4 * share),
+        stops_without_quorum=is_plain and rng.chance(0.1 * share),
+    )
+    may_survive = is_plain and not scenario.stops_without_quorum and not scenario.faster
+    if len(scenario.nodes) == 2 and may_survive and rng.chance(0.15):
+        return replace(scenario, focus=Focus.LOST_PARTNER)
+    return scenario

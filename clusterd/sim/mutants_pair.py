@@ -1,0 +1,109 @@
+"""Deliberate bugs in the rules for two nodes, to test the simulator."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import ClassVar
+
+from clusterd.coordinator.membership import Context
+from clusterd.model.result import ExitCode
+from clusterd.model.tiebreaker import TiebreakerRound
+from clusterd.node.effects import Effect
+from clusterd.node.inputs import TiebreakerAnswered
+from clusterd.node.isolation import Isolation
+from clusterd.node.machine import NodeMachine
+from clusterd.node.pair import Pair
+from clusterd.node.tiebreaker import TiebreakerOutput
+from clusterd.state.command import SetTiebreaker
+
+
+class _NeedsItsPartner(Pair):
+    @property
+    def renews_alone(self) -> bool:
+        return False
+
+
+class NeedsItsPartner(NodeMachine):
+    """The survivor of two nodes lets its lease end."""
+
+    _PAIR: ClassVar[type[Pair]] = _NeedsItsPartner
+
+
+class _RenewsAmongThree(Pair):
+    @property
+    def renews_alone(self) -> bool:
+        return True
+
+
+class RenewsAmongThree(NodeMachine):
+    """A node renews its own lease although the others are a majority."""
+
+    _PAIR: ClassVar[type[Pair]] = _RenewsAmongThree
+
+
+class _WaitsFromLastAck(Pair):
+    def on_log_applied(self, now: float) -> None:
+        pass
+
+
+class WaitsFromLastAck(NodeMachine):
+    """After the end of a pair, the wait ignores the renewals that a node made alone."""
+
+    _PAIR: ClassVar[type[Pair]] = _WaitsFromLastAck
+
+
+class _RenewsDespiteTiebreaker(Pair):
+    @property
+    def renews_alone(self) -> bool:
+        return self._driver.is_in_every_majority
+
+
+class RenewsDespiteTiebreaker(NodeMachine):
+    """A node renews its own lease although its partner may claim the tie-breaker."""
+
+    _PAIR: ClassVar[type[Pair]] = _RenewsDespiteTiebreaker
+
+
+class _AssumesItsClaim(Pair):
+    def on_tiebreaker(
+        self, answer: TiebreakerAnswered, context: Context
+    ) -> Iterator[TiebreakerOutput]:
+        current = context.state.tiebreaker
+        if current and current.is_armed and answer.status == ExitCode.PROMOTED.value:
+            answer = replace(answer, status=ExitCode.SUCCESS.value)
+        return super().on_tiebreaker(answer, context)
+
+
+class AssumesItsClaim(NodeMachine):
+    """A node takes a round that its partner has claimed for its own."""
+
+    _PAIR: ClassVar[type[Pair]] = _AssumesItsClaim
+
+
+class _ArmsUntested(Pair):
+    def on_tiebreaker(
+        self, answer: TiebreakerAnswered, context: Context
+    ) -> Iterator[TiebreakerOutput]:
+        for each in super().on_tiebreaker(answer, context):
+            made = each.round if isinstance(each, SetTiebreaker) else None
+            is_new = isinstance(made, TiebreakerRound) and len(made.voters) == 2
+            armed = replace(made, is_armed=True) if made and is_new else None
+            yield SetTiebreaker(round=armed) if armed else each
+
+
+class ArmsUntested(NodeMachine):
+    """A round is used without a test that only one node can claim it."""
+
+    _PAIR: ClassVar[type[Pair]] = _ArmsUntested
+
+
+class _HidesItsIsolation(Isolation):
+    def _end(self, context: Context) -> list[Effect]:
+        effects = super()._end(context)
+        self._is_reported, self._report = True, None
+        return effects
+
+
+class HidesItsIsolation(NodeMachine):
+    """A node does not report what it has started without quorum."""
+
+    _ISOLATION: ClassVar[type[Isolation]] = _HidesItsIsolation

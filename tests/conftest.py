@@ -69,6 +69,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="compare decisions with those of Pacemaker found in DIR",
     )
     parser.addoption(
+        "--keepalived",
+        type=Path,
+        default=None,
+        metavar="DIR",
+        help="compare keepalived with the import of each *.conf found in DIR",
+    )
+    parser.addoption(
         "--haproxy",
         type=Path,
         default=None,

@@ -1,17 +1,24 @@
 """Recognize the format of the files given to `config import`, and convert them."""
 
+import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from clusterd.cli.cib_files import read_cib_file
 from clusterd.cli.crmsh import import_crm_text
 from clusterd.cli.errors import CommandLineError, file_errors
+from clusterd.cli.keepalived_files import find_includes, find_surroundings
+from clusterd.cli.session import Session
 from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.crm_text import CrmTextError, is_crm_text
 from clusterd.config.cib.errors import CibError
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.import_report import ImportNote
+from clusterd.config.keepalived.convert import import_keepalived
+from clusterd.config.keepalived.hosts import HostFile, Surroundings
+from clusterd.config.keepalived.source import KeepalivedError, is_keepalived
 from clusterd.config.writer import write
+from clusterd.model.names import is_valid_name
 
 
 class UnreadableInputError(Exception):
@@ -28,16 +35,52 @@ class Converted:
     notes: tuple[ImportNote, ...]
     errors: tuple[Diagnostic, ...] = ()
     """Loader errors in `text`, which then needs manual correction."""
+    apply_options: tuple[str, ...] | None = None
+    """The options of `config apply`, if the report should name that command."""
 
 
-def convert_files(paths: Sequence[str]) -> Converted:
-    """Convert the files. Raises CommandLineError or UnreadableInputError."""
-    if len(paths) > 1:
-        raise CommandLineError("specify exactly one file (- for stdin)")
-    name = "<stdin>" if paths[0] == "-" else paths[0]
+def convert_files(
+    arguments: Sequence[str], session: Session, *, is_offline: bool
+) -> Converted:
+    """Convert each [NODE=]FILE. Raises CommandLineError or UnreadableInputError."""
+    if sum(each == "-" or each.endswith("=-") for each in arguments) > 1:
+        raise CommandLineError("stdin can be given only once")
+    files = [_read(each) for each in arguments]
+    others = [each for each in files if not is_keepalived(each.data)]
+    if not others:
+        return _convert_keepalived(
+            files, find_surroundings(session, is_offline=is_offline)
+        )
+    if len(files) > 1 or files[0].node:
+        raise CommandLineError(
+            f"{others[0].name} is not a keepalived.conf; only those can be given for"
+            " each host"
+        )
+    return _convert_pacemaker(files[0].name, files[0].data)
+
+
+def _read(argument: str) -> HostFile:
+    node, _, path = argument.partition("=")
+    if not (path and is_valid_name(node)) or os.path.lexists(argument):
+        node, path = "", argument
+    name = "<stdin>" if path == "-" else path
     with file_errors(name):
-        data = read_cib_file(paths[0])
-    return _convert_pacemaker(name, data)
+        return HostFile(name, read_cib_file(path), node)
+
+
+def _convert_keepalived(files: Sequence[HostFile], around: Surroundings) -> Converted:
+    try:
+        imported = import_keepalived(files, around, find_includes)
+    except KeepalivedError as error:
+        raise UnreadableInputError(str(error)) from None
+    variables = imported.variables.items()
+    return Converted(
+        name=", ".join(dict.fromkeys(each.name for each in files)),
+        text=imported.text,
+        notes=imported.report,
+        errors=imported.errors,
+        apply_options=tuple(w for k, v in variables for w in ("--var", f"{k}={v}")),
+    )
 
 
 def _convert_pacemaker(name: str, data: bytes) -> Converted:

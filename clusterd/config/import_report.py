@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass, field
 from enum import Enum
+from typing import NamedTuple
 
 
 class Disposition(Enum):
@@ -14,6 +15,13 @@ class Disposition(Enum):
     """Imported, but the operator must act or expect different behaviour."""
     REFUSED = "refused"
     """Written to the result, which `config apply` refuses until it is replaced."""
+
+
+class Place(NamedTuple):
+    """A line of one of several input files."""
+
+    file: str
+    line: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,37 +52,43 @@ class ImportReport:
     _notes: dict[ImportNote, None] = field(default_factory=dict)
 
     def notes(self) -> tuple[ImportNote, ...]:
-        """Return the notes in the order of their lines."""
-        return tuple(sorted(self._notes, key=lambda each: each.line))
+        """Return the notes in the order of their files and lines."""
+        return tuple(sorted(self._notes, key=lambda each: (each.file, each.line)))
 
-    def carried(self, line: int, text: str) -> None:
+    def carried(self, line: int | Place, text: str) -> None:
         """Note that something was imported under another name."""
         self._add(Disposition.CARRIED, line, text)
 
-    def changed(self, line: int, text: str) -> None:
+    def changed(self, line: int | Place, text: str) -> None:
         """Note that something was imported in another form with the same effect."""
         self._add(Disposition.CHANGED, line, text)
 
-    def review(self, line: int, text: str) -> None:
+    def review(self, line: int | Place, text: str) -> None:
         """Note that something was imported but needs the operator's attention."""
         self._add(Disposition.REVIEW, line, text)
 
-    def refused(self, line: int, text: str) -> None:
+    def refused(self, line: int | Place, text: str) -> None:
         """Note that something cannot be used safely, and must be replaced."""
         self._add(Disposition.REFUSED, line, text)
 
-    def left_behind(self, line: int, text: str) -> None:
+    def left_behind(self, line: int | Place, text: str) -> None:
         """Note that something was not imported, or has no effect in clusterd."""
         self._add(Disposition.LEFT, line, text, is_loss=True)
 
-    def ignored(self, line: int, text: str) -> None:
+    def ignored(self, line: int | Place, text: str) -> None:
         """Note that something was not imported and has no effect in Pacemaker."""
         self._add(Disposition.LEFT, line, f"{text} (no effect in Pacemaker either)")
 
     def _add(
-        self, disposition: Disposition, line: int, text: str, *, is_loss: bool = False
+        self,
+        disposition: Disposition,
+        line: int | Place,
+        text: str,
+        *,
+        is_loss: bool = False,
     ) -> None:
+        file, number = line if isinstance(line, Place) else ("", line)
         note = ImportNote(
-            disposition=disposition, line=line, text=text, is_loss=is_loss
+            disposition=disposition, line=number, text=text, is_loss=is_loss, file=file
         )
         self._notes[note] = None

@@ -193,13 +193,13 @@ class Host(Machine):
             child.wait()
         self._children.clear()
 
-    def pull_cable(self) -> None:
+    def pull_cable(self, *, second: bool = False) -> None:
         """Take the link down; the host loses carrier immediately."""
-        self._on_switch("set", self.port, "down")
+        self._on_switch("set", self._second_port if second else self.port, "down")
 
-    def plug_cable(self) -> None:
+    def plug_cable(self, *, second: bool = False) -> None:
         """Bring the link up again."""
-        self._on_switch("set", self.port, "up")
+        self._on_switch("set", self._second_port if second else self.port, "up")
 
     def cut_off(self, *, second: bool = False) -> None:
         """Drop all packets at the switch, without loss of carrier."""

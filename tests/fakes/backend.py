@@ -131,7 +131,7 @@ VIP = AgentMetadata(
 
 
 @cache
-def _shipped_metadata(name: AgentName) -> AgentMetadata:
+def shipped_metadata(name: AgentName) -> AgentMetadata:
     file = Path(__file__).parents[2] / "resource_agents" / name.type
     text = subprocess.check_output([sys.executable, file, "meta-data"], text=True)
     return parse_metadata(text, name)
@@ -341,7 +341,7 @@ class FakeBackend:
 
     async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
         """Describe the shipped agents."""
-        found = {str(each): _shipped_metadata(each) for each in names}
+        found = {str(each): shipped_metadata(each) for each in names}
         return InstalledAgents(metadata=found, unusable={}, names=tuple(found))
 
     async def plan(self, state: ClusterState) -> Transition:

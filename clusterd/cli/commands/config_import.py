@@ -1,5 +1,6 @@
 """`clusterctl config import`: convert the configuration of another cluster manager."""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
@@ -32,7 +33,7 @@ class ImportDocument(TypedDict):
 
 
 @click.command(name="import")
-@click.argument("files", metavar="[FILE]...", nargs=-1)
+@click.argument("files", metavar="[[NODE=]FILE]...", nargs=-1)
 @click.option(
     "-f", "--file", "file_option", metavar="FILE", help="Input file; - reads stdin."
 )
@@ -40,6 +41,9 @@ class ImportDocument(TypedDict):
     "--out", metavar="FILE", help="Write the configuration to FILE instead of stdout."
 )
 @click.option("--report", is_flag=True, help="Also report what was imported unchanged.")
+@click.option(
+    "--offline", is_flag=True, help="Do not ask the cluster for the names of its nodes."
+)
 @session_options("text", "json", "yaml")
 def import_(
     session: Session,
@@ -48,25 +52,32 @@ def import_(
     out: str | None,
     *,
     report: bool,
+    offline: bool,
 ) -> int:
-    """Convert a Pacemaker CIB to an equivalent clusterd configuration.
+    """Convert a Pacemaker CIB or a keepalived.conf to a clusterd configuration.
 
-    Works without a daemon and does not change the cluster. CIB elements that were
-    altered or not imported are reported with their line in the CIB. The file may be
-    compressed with bzip2, and may hold only the configuration section. Exits with 64
-    if it is not a valid CIB, or if a part of it is refused. The output of
-    `crm configure show` is read through crmsh, which must be installed.
+    Works without a daemon and does not change the cluster. The format is recognized by
+    the content. Whatever was altered or not imported is reported with its line. Exits
+    with 64 if the input is invalid, or if a part of it is refused.
+
+    A CIB may be compressed with bzip2, and may hold only the configuration section. The
+    output of `crm configure show` is read through crmsh, which must be installed. For
+    keepalived, give the file of this host, or one file for each host.
 
     Examples:
       clusterctl config import cib.xml > site.yaml
       clusterctl config import cib.xml --out site.yaml --report
+      clusterctl config import /etc/keepalived/keepalived.conf --out site.yaml
+      clusterctl config import lb1=master.conf lb2=backup.conf --out site.yaml
     """
     from clusterd.cli import import_formats  # noqa: PLC0415  # Loads lxml and yaml.
 
     if bool(files) == (file_option is not None):
-        raise CommandLineError("specify exactly one file (- for stdin)")
+        raise CommandLineError("specify either FILE or --file (- for stdin)")
     try:
-        result = import_formats.convert_files(files or [file_option or "-"])
+        result = import_formats.convert_files(
+            files or [file_option or "-"], session, is_offline=offline
+        )
     except import_formats.UnreadableInputError as error:
         session.inform(str(error))
         return Exit.USAGE
@@ -83,6 +94,9 @@ def import_(
     session.inform(f"{result.name}: imported; {_totals(result.notes)}")
     if result.errors:  # The YAML needs manual correction.
         session.inform(render_all(result.errors))
+    elif result.apply_options is not None:
+        words = shlex.join([out or "FILE", *result.apply_options])
+        session.inform(f"to apply it, run: clusterctl config apply {words}")
     is_refused = any(each.disposition is Disposition.REFUSED for each in result.notes)
     return Exit.USAGE if result.errors or is_refused else Exit.DONE
 

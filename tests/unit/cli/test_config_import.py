@@ -9,6 +9,7 @@ from click.testing import CliRunner, Result
 from clusterd.api.protocol import Exit
 from clusterd.cli.main import clusterctl
 from clusterd.config.loader import load
+from tests.unit.config.keepalived.texts import instance
 
 CIB = """\
 <cib validate-with="pacemaker-3.9">
@@ -79,3 +80,49 @@ def test_invalid_cib_is_usage_error(file: Path) -> None:
     assert found.return_value == Exit.USAGE
     assert "error[C160]" in found.stderr
     assert found.stdout == ""
+
+
+def test_keepalived_report_names_the_apply_command(tmp_path: Path) -> None:
+    for name in ("lb1", "lb2"):
+        (tmp_path / f"{name}.conf").write_text(instance())
+    out, socket = tmp_path / "site.yaml", tmp_path / "no-daemon.sock"
+
+    found = run(*sorted(tmp_path.glob("*.conf")), "--out", out, "--socket", socket)
+
+    assert found.return_value == Exit.DONE
+    options = ["--var", "host1=lb1", "--var", "host2=lb2"]
+    assert found.stderr.endswith(f"clusterctl config apply {out} {' '.join(options)}\n")
+    arguments = ["config", "validate", "--offline", str(out), *options]
+    assert "valid" in CliRunner().invoke(clusterctl, arguments).stdout
+
+
+def test_keepalived_includes_are_found_in_each_hosts_copy(tmp_path: Path) -> None:
+    arguments = []
+    for node, priority in (("a", 150), ("b", 120)):
+        (tmp_path / node / "conf.d").mkdir(parents=True)
+        text = instance(f"priority {priority}", "debug 1")
+        (tmp_path / node / "conf.d/web.cfg").write_text(text)
+        main = tmp_path / node / "keepalived.conf"
+        main.write_text("include /etc/keepalived/conf.d/*.{conf,cfg}\n")
+        arguments.append(f"node-{node}={main}")
+
+    answer = json.loads(run(*arguments, "--offline", "-o", "json").stdout)
+
+    assert "node: node-a, score: 150" in answer["configuration"]
+    assert "node: node-b, score: 120" in answer["configuration"]
+    places = {(each["file"], each["line"]) for each in answer["report"]}
+    assert (f"{tmp_path}/b/conf.d/web.cfg", 4) in places
+
+
+def test_keepalived_template_is_usage_error(tmp_path: Path) -> None:
+    (tmp_path / "a.j2").write_text(instance("priority {{ priority }}"))
+
+    found = run(tmp_path / "a.j2", "--offline", "--out", tmp_path / "site.yaml")
+
+    assert found.return_value == Exit.USAGE
+    assert "a.j2:3: error: `{{ priority }}` is a template" in found.stderr
+    assert not (tmp_path / "site.yaml").exists()
+
+
+def test_several_cibs_are_refused(file: Path) -> None:
+    assert "is not a keepalived.conf" in str(run(file, file).exception)

@@ -1,0 +1,87 @@
+"""Find what a keepalived import needs outside its files: includes and the cluster."""
+
+import glob
+import re
+import socket
+from pathlib import Path
+from typing import TYPE_CHECKING, cast
+
+from clusterd.api.client import ApiError, NoDaemonError
+from clusterd.api.protocol import TIMEOUT
+from clusterd.cli.session import Session
+from clusterd.config.keepalived.hosts import Surroundings
+from clusterd.config.keepalived.source import CHARACTERS_MAX
+from clusterd.net.addresses import hosts_of
+
+if TYPE_CHECKING:
+    from clusterd.state.documents import StatusDocument
+
+_USUAL_DIRECTORY = re.compile(r"(/usr/local)?/etc/keepalived/")
+_ALTERNATIVES = re.compile(r"\{([^{}]*)\}")
+_PATTERNS_MAX = 100
+
+
+def find_includes(pattern: str, includer: str) -> list[tuple[str, bytes]]:
+    """Return the readable files that an `include` names, with their contents.
+
+    In a copy of another host's directory, `/etc/keepalived` means that copy.
+    """
+    directory = Path(includer).parent
+    places = [(directory, pattern)]
+    if found := _USUAL_DIRECTORY.match(pattern):
+        copies = (directory, directory.parent)
+        places[:0] = [(each, pattern[found.end() :]) for each in copies]
+    for base, relative in places:
+        paths = {
+            base / name
+            for each in _expand_braces(relative)
+            for name in glob.glob(each, root_dir=base)  # noqa: PTH207  # May be absolute.
+        }
+        if files := [
+            (str(e), data) for e in sorted(paths) if (data := _read(e)) is not None
+        ]:
+            return files
+    return []
+
+
+def _expand_braces(pattern: str) -> list[str]:
+    done, pending = [], [pattern]
+    for _ in range(_PATTERNS_MAX):
+        if not pending:
+            break
+        text = pending.pop()
+        if found := _ALTERNATIVES.search(text):
+            head, tail = text[: found.start()], text[found.end() :]
+            pending += (head + each + tail for each in found[1].split(","))
+        else:
+            done.append(text)
+    return done
+
+
+def _read(path: Path) -> bytes | None:
+    try:
+        if not path.is_file():
+            return None
+        with path.open("rb") as file:
+            return file.read(CHARACTERS_MAX + 1)
+    except OSError:
+        return None
+
+
+def find_surroundings(session: Session, *, is_offline: bool) -> Surroundings:
+    """Ask the cluster for its members, if there is one."""
+    alone = Surroundings(local_name=socket.gethostname().partition(".")[0])
+    if is_offline:
+        return alone
+    try:
+        response = session.client(0).request("status", None, session.timeout or TIMEOUT)
+    except ApiError as error:
+        if session.context or not isinstance(error, NoDaemonError):
+            session.inform(f"the cluster's members are not known: {error.fault.text}")
+        return alone
+    status = cast("StatusDocument", response)
+    nodes = [each for each in status["nodes"] if not each.get("remote")]
+    members = {
+        e["name"]: hosts_of(e["address"]) for e in nodes if e["state"] != "witness"
+    }
+    return Surroundings(local_name=status["node"], members=members, size=len(nodes))

@@ -1,0 +1,1 @@
+"""Import the configuration of keepalived."""

@@ -1,0 +1,225 @@
+"""Decide which host each file describes, and what to assume about the others."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from clusterd.config.import_report import ImportReport, Place
+from clusterd.config.keepalived.instances import (
+    DEFAULT_PRIORITY,
+    OWNER_PRIORITY,
+    Unit,
+    read_units,
+    unicast_addresses,
+)
+from clusterd.config.keepalived.source import FindFiles, KeepalivedError, Preprocessor
+from clusterd.config.keepalived.syntax import Statement, parse
+from clusterd.model.names import is_same_host, is_valid_name
+
+HOSTS_MAX = 32
+_COMMON_DIRECTORIES = ("", ".", "..", "etc", "keepalived", "conf", "config", "files")
+
+
+@dataclass(frozen=True, slots=True)
+class HostFile:
+    """A keepalived.conf. `node` is empty unless the user has named its host."""
+
+    name: str
+    data: bytes
+    node: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Surroundings:
+    """Where the import runs."""
+
+    local_name: str
+    """This node, or without a cluster this machine."""
+    members: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """The addresses of the cluster's full members, by name; empty if unknown."""
+    size: int = 0
+    """The number of its nodes, including witnesses."""
+
+
+@dataclass(slots=True, eq=False, kw_only=True)
+class Host:
+    """A host and its keepalived. Without a name, it stands for all other nodes."""
+
+    name: str = ""
+    variable: str = ""
+    """The YAML variable that has the name, if that is only a guess."""
+    root: Statement | None = None
+    units: list[Unit] = field(default_factory=list)
+
+
+@dataclass(frozen=True, slots=True)
+class _Clues:
+    """What a file tells about its host."""
+
+    file: HostFile
+    names: dict[str, str]
+    """Possible names, by their origin."""
+    config_ids: dict[str, Place]
+    own_addresses: set[str]
+    peers: set[str]
+
+
+class HostReader:
+    """Reads all files. Raises KeepalivedError."""
+
+    def __init__(
+        self,
+        files: Sequence[HostFile],
+        surroundings: Surroundings,
+        find: FindFiles,
+        report: ImportReport,
+    ) -> None:
+        self._surroundings = surroundings
+        self._find = find
+        self._report = report
+        self._clues = [self._gather_clues(each) for each in files]
+        self._hosts: list[Host] = []
+
+    def read(self) -> list[Host]:
+        """Return the hosts, including those that have no file."""
+        first = self._clues[0]
+        is_shared = first.config_ids and first.file.node in ("", *first.config_ids)
+        if len(self._clues) > 1:
+            self._read_one_file_per_host()
+        elif is_shared:
+            self._read_shared_file(first)
+        else:
+            self._read_only_file(first)
+        if all(each.name for each in self._hosts):
+            self._add_members_without_file()
+        return self._hosts
+
+    def count(self) -> int | None:
+        """Return the number of nodes that the cluster will have, if that is known."""
+        named = sum(1 for each in self._hosts if each.name)
+        size = self._surroundings.size
+        listed = max(len(each.peers) + 1 for each in self._clues)
+        count = max(named, size if size > 1 else listed)
+        return count if count > 1 else None
+
+    def _gather_clues(self, file: HostFile) -> _Clues:
+        preprocessor = Preprocessor(file.node, self._find, ImportReport())
+        root = parse(file.name, preprocessor.read(file.name, file.data), ImportReport())
+        *directories, base = file.name.split("/")
+        ids = [e.name for b in root.find("global_defs") for e in b.find("router_id")]
+        names = {
+            "its file name": re.sub(r"keepalived|\.(conf|cfg)\b", "", base).strip(
+                "._-"
+            ),
+            "its directory": next(
+                (e for e in reversed(directories) if e not in _COMMON_DIRECTORIES), ""
+            ),
+            "`router_id`": ids[-1] if ids else "",
+        }
+        valid = {origin: name for origin, name in names.items() if is_valid_name(name)}
+        return _Clues(file, valid, preprocessor.named_ids, *unicast_addresses(root))
+
+    def _read_only_file(self, clues: _Clues) -> None:
+        local = self._surroundings.local_name
+        name, origin = self._identify(clues) or (local, "where the import runs")
+        host = self._add(clues, name, origin)
+        self._hosts.append(Host(units=[self._assume_peers(e) for e in host.units]))
+
+    def _assume_peers(self, unit: Unit) -> Unit:
+        is_first = unit.is_master or unit.priority > DEFAULT_PRIORITY
+        priority = min(max(unit.priority + (-1 if is_first else 1), 1), OWNER_PRIORITY)
+        self._report.review(
+            unit.place,
+            f"assumed that the other hosts have the same `{unit.name}` with priority"
+            f" {priority}, just {'below' if is_first else 'above'} this host's"
+            f" {unit.priority}; for the real priorities, import one file per host",
+        )
+        return replace(unit, priority=priority)
+
+    def _read_shared_file(self, clues: _Clues) -> None:
+        for config_id in clues.config_ids:
+            name = self._member(config_id) or config_id
+            self._add(clues, name, "an `@` condition", config_id)
+        if len(clues.config_ids) == 1:
+            self._add(clues, "", "")
+
+    def _read_one_file_per_host(self) -> None:
+        known = [self._identify(each) for each in self._clues]
+        taken = {each[0] for each in known if each}
+        left = [each for each in self._surroundings.members if each not in taken]
+        if known.count(None) == 1 == len(left):
+            known[known.index(None)] = left[0], "being the only member left"
+        guesses = self._guess(
+            [e for e, k in zip(self._clues, known, strict=True) if not k], taken
+        )
+        for clues, found in zip(self._clues, known, strict=True):
+            self._add(clues, *(found or next(guesses)))
+
+    def _guess(
+        self, unknown: Sequence[_Clues], taken: set[str]
+    ) -> Iterator[tuple[str, str]]:
+        """Yield a name for each file, from the first origin that tells them apart."""
+        for origin in unknown[0].names:
+            names = [each.names.get(origin, "") for each in unknown]
+            if len(set(names) - taken - {""}) == len(unknown):
+                yield from ((each, origin) for each in names)
+                return
+        for each in unknown:
+            yield f"host{self._clues.index(each) + 1}", "its position"
+
+    def _identify(self, clues: _Clues) -> tuple[str, str] | None:
+        """Return the node that a file certainly belongs to, and how that is known."""
+        if clues.file.node:
+            return self._member(clues.file.node) or clues.file.node, ""
+        for member, addresses in self._surroundings.members.items():
+            if clues.own_addresses.intersection(addresses):
+                return member, "its source address"
+        for origin, name in clues.names.items():
+            shared = sum(each.names.get(origin) == name for each in self._clues)
+            if shared == 1 and (member := self._member(name)):
+                return member, origin
+        return None
+
+    def _member(self, name: str) -> str:
+        found = [e for e in self._surroundings.members if is_same_host(name, e)]
+        return found[0] if len(found) == 1 else ""
+
+    def _add(self, clues: _Clues, name: str, origin: str, config_id: str = "") -> Host:
+        file, place = clues.file, Place(clues.file.name, 0)
+        if any(each.name == name for each in self._hosts):
+            text = f"another file also belongs to {name}; give each as NODE=FILE"
+            raise KeepalivedError(place, text)
+        if len(self._hosts) >= HOSTS_MAX:
+            raise KeepalivedError(place, f"there are more than {HOSTS_MAX} hosts")
+        host = Host(name=name)
+        if origin and name in self._surroundings.members:
+            self._report.review(place, f"taken as the file of node {name}, by {origin}")
+        elif origin:
+            host.variable = f"host{len(self._hosts) + 1}"
+            self._report.review(
+                place,
+                f"taken as the file of a node named {name}, by {origin}; no cluster has"
+                f" confirmed that name. If it is wrong, change `{host.variable}` in the"
+                " command below, or the priorities have no effect",
+            )
+        config_id = config_id or name.partition(".")[0]
+        if name and clues.config_ids and config_id not in clues.config_ids:
+            self._report.review(
+                next(iter(clues.config_ids.values())),
+                f"no `@` condition names {config_id}, so the lines for"
+                f" {', '.join(clues.config_ids)} were skipped",
+            )
+        lines = Preprocessor(config_id, self._find, self._report).read(
+            file.name, file.data
+        )
+        host.root = parse(file.name, lines, self._report)
+        host.units = read_units(host.root, self._report)
+        self._hosts.append(host)
+        return host
+
+    def _add_members_without_file(self) -> None:
+        if any(each.variable for each in self._hosts):
+            return
+        named = {each.name for each in self._hosts}
+        others = [each for each in self._surroundings.members if each not in named]
+        self._hosts += [Host(name=each) for each in others]

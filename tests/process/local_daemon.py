@@ -13,13 +13,14 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from subprocess import CompletedProcess
 from typing import cast
 
 import pytest
 
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.model.names import NodeName
 from clusterd.ocf.parent import NAME as PARENT_NAME
 from clusterd.state.documents import ResourceDocument, StatusDocument
@@ -72,10 +73,16 @@ class LocalDaemon:
 
     def start(self, *more: str) -> None:
         """Start `clusterd` and wait until it responds."""
-        self._process = self.launch(*more)
-        self.wait(
-            "the API socket", lambda: self.ctl("status").returncode != UNREACHABLE
-        )
+        start_all([self], *more)
+        self.wait("clusterctl", lambda: self.ctl("status").returncode != UNREACHABLE)
+
+    def _responds(self) -> bool:
+        """Ask the socket: `clusterctl` in a loop would cost as much as the start."""
+        try:
+            LocalClient(str(self.directory / "run/api.sock")).request("status")
+        except ApiError as error:
+            return error.fault.exit != UNREACHABLE
+        return True
 
     def refuses_to_start(self, run: str = "run") -> tuple[int, str]:
         """Run `clusterd` until it exits; return its exit status and output."""
@@ -193,6 +200,14 @@ class LocalDaemon:
         ]
 
 
+def start_all(daemons: Sequence[LocalDaemon], *more: str) -> None:
+    """Start the daemons at the same time, and wait until they respond."""
+    for each in daemons:
+        each._process = each.launch(*more)
+    for each in daemons:
+        each.wait("the API socket", each._responds)
+
+
 @contextlib.contextmanager
 def machines(
     *names: str, kind: type[LocalDaemon] = LocalDaemon
@@ -204,8 +219,7 @@ def machines(
     root = Path(tempfile.mkdtemp(prefix="clusterd-lone-"))
     built = [kind(root / name, name) for name in names]
     try:
-        for each in built:
-            each.start()
+        start_all(built)
         yield built
     except Exception as error:
         for log in sorted(root.glob("*/log")):

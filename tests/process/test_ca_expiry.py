@@ -23,7 +23,7 @@ from clusterd.net.certificate_files import (
     save_trusted_cas,
 )
 from tests.howto import documented
-from tests.process.local_daemon import LocalDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines, start_all
 from tests.process.remote_cluster import (
     AGENT,
     SECRETS,
@@ -113,8 +113,7 @@ def test_running_cluster_warns_early_and_takes_up_an_extension() -> None:
         for each in nodes:
             each.stop()
         _shorten_ca(nodes, timedelta(minutes=9))
-        for each in nodes:
-            each.start()
+        start_all(nodes)
         _wait_online(nodes)
         warning = "the cluster CA expires in less than a day"
 

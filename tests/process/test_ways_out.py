@@ -25,7 +25,7 @@ from clusterd.net.certificate_files import (
 )
 from clusterd.raft.entry import Entry
 from clusterd.wire.raft import entry_to_bytes
-from tests.process.local_daemon import LocalDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines, start_all
 from tests.process.remote_cluster import request
 
 pytestmark = pytest.mark.process
@@ -181,8 +181,7 @@ def test_cluster_created_with_a_clock_that_was_ahead_returns_by_the_hint(
     for each in nodes:
         each.stop()
     _create_ahead(*nodes)
-    for each in nodes:
-        each.start()
+    start_all(nodes)
     message = first.ctl("status").stderr
     refused = second.ctl("cluster", "destroy", "--yes").stderr
 
@@ -231,7 +230,8 @@ def test_full_member_becomes_a_witness_by_the_steps_in_the_error(
     node.stop()
     token = first.token("--witness")
     node.start("witness", token, "--name", node.name, "--address", node.address)
-    first.wait(
-        "the witness",
-        lambda: request(first, "status")["nodes"][2]["state"] == "witness",
-    )
+
+    def states() -> dict[str, str]:
+        return {e["name"]: e["state"] for e in request(first, "status")["nodes"]}
+
+    first.wait("the witness", lambda: states().get(node.name) == "witness")

@@ -1,7 +1,7 @@
 """Run the test tiers and summarize what failed, was skipped or did not run.
 
 usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND]...
-                    [PYTEST ARGUMENTS]
+                    [--before=NAME=COMMAND]... [PYTEST ARGUMENTS]
 
   (default)  the fast and smoke tiers
   --lab      the process, databases and lab tiers
@@ -9,6 +9,7 @@ usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND].
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
   --stage    also run COMMAND in a lane, as the merge gate does with the storm
+  --before   also run COMMAND beside the fast tier; the lanes start after it has ended
 
 The duration of each stage and test is written to .test-results/durations.tsv.
 
@@ -45,6 +46,8 @@ PARALLEL = "parallel"
 """The stage of the tests that run on all cores, before any cluster has a lease."""
 UNTIMED = "untimed"
 """The stage of the tests without a real timeout. They use the others' idle CPU time."""
+LIGHT = "light"
+"""The stage of the tests that mostly wait. It runs beside the lanes."""
 LANES = 2
 """Tests with real processes mostly wait, so one cluster per core fits."""
 SELECTING_OPTIONS = (
@@ -66,6 +69,7 @@ RESULTS = Path(".test-results")
 DURATIONS = RESULTS / "durations.tsv"
 OWN_OPTIONS = ("--lab", "--all", "--restart")
 STAGE_OPTION = "--stage="
+BEFORE_OPTION = "--before="
 OWN_PID_NAMESPACE = (
     *("unshare", "--pid", "--fork", "--mount-proc", "--kill-child"),
     # As process 1, the shell reaps orphans. It outlives Ctrl-C, as this script does.
@@ -106,7 +110,7 @@ def read_journal(file: Path) -> dict[str, JournalEntry]:
     return results
 
 
-@dataclass(kw_only=True)
+@dataclass(kw_only=True, eq=False)
 class Stage:
     """One pytest process or other command, and its results."""
 
@@ -177,12 +181,14 @@ class Scheduler:
 
     def run_in_lanes(self, stages: Sequence[Stage]) -> None:
         """Give each free lane the next stage, and wait for all background stages."""
-        waiting = list(stages)
-        while self._background or (waiting and not self.is_stopped):
-            busy = sum(each.name != UNTIMED for each in self._background.values())
-            if waiting and busy < LANES and not self.is_stopped:
-                self.start(waiting.pop(0))
-                continue
+        for stage in stages:
+            self.wait_for(stages, leaving=LANES - 1)
+            self.start(stage)
+        self.wait_for([*self._background.values()])
+
+    def wait_for(self, stages: Sequence[Stage], leaving: int = 0) -> None:
+        """Wait until at most `leaving` of these stages run in the background."""
+        while sum(each in stages for each in self._background.values()) > leaving:
             time.sleep(0.1)
             for process in [e for e in self._background if e.poll() is not None]:
                 stage = self._background.pop(process)
@@ -194,7 +200,9 @@ class Scheduler:
         return self._scratch / f"{stage.name}.log"
 
     def start(self, stage: Stage) -> None:
-        """Start a stage in the background; `run_in_lanes` collects its result."""
+        """Start a stage in the background; `wait_for` collects its result."""
+        if self.is_stopped:
+            return
         _print(f"== {stage.name} has started; output in {self._output(stage)}")
         prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
         stage.begin()
@@ -234,20 +242,20 @@ def _run(
     arguments: Sequence[str], tiers: Sequence[str], scratch: Path, journals: Path
 ) -> list[Stage]:
     """Collect the tests once, divide them into stages, and run those."""
-    own = [e for e in arguments if e in OWN_OPTIONS or e.startswith(STAGE_OPTION)]
-    forwarded = [each for each in arguments if each not in own]
-    commands = [
-        Stage(name=name, command=shlex.split(command))
-        for each in own
-        if each.startswith(STAGE_OPTION)
-        for name, _, command in [each.removeprefix(STAGE_OPTION).partition("=")]
+    forwarded = [
+        each
+        for each in arguments
+        if each not in OWN_OPTIONS
+        and not each.startswith((STAGE_OPTION, BEFORE_OPTION))
     ]
+    before = _command_stages(arguments, BEFORE_OPTION)
+    commands = _command_stages(arguments, STAGE_OPTION)
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     scheduler = Scheduler(scratch, stops_early=stops_early)
     # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
     signal.signal(signal.SIGINT, scheduler.interrupt)
     if not tiers:
-        stages = [_pytest_stage(SELECTION, forwarded, scratch), *commands]
+        stages = [*before, _pytest_stage(SELECTION, forwarded, scratch), *commands]
         scheduler.run_in_turn(stages)
         return stages
 
@@ -261,21 +269,33 @@ def _run(
         found = (name for name in names if name in inventory)
         return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
 
-    parallel, untimed = planned(PARALLEL), planned(UNTIMED)
+    parallel, untimed, light = planned(PARALLEL), planned(UNTIMED), planned(LIGHT)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
         others = [*planned("smoke", "process", "databases", "lab"), *commands]
-        scheduler.run_in_turn([*parallel, *untimed, *others])  # Each on all cores.
+        scheduler.run_in_turn([*before, *parallel, *untimed, *light, *others])
     else:
         # The longest first, so that the short ones even out the lanes.
         others = [*planned("lab", "process", "databases"), *commands, *planned("smoke")]
-        if untimed and not scheduler.is_stopped:
-            scheduler.start(*untimed)
+        for stage in (*before, *untimed):
+            scheduler.start(stage)
         scheduler.run_in_turn(parallel)
+        scheduler.wait_for(before)
+        for stage in light:
+            scheduler.start(stage)
         scheduler.run_in_lanes(others)
-    stages = [*parallel, *untimed, *others]
+    stages = [*before, *parallel, *untimed, *light, *others]
     for stage in stages:
         stage.load_results()  # Also of those that were not started.
     return [collect, *stages]
+
+
+def _command_stages(arguments: Sequence[str], option: str) -> list[Stage]:
+    return [
+        Stage(name=name, command=shlex.split(command))
+        for each in arguments
+        if each.startswith(option)
+        for name, _, command in [each.removeprefix(option).partition("=")]
+    ]
 
 
 def _has_pid_namespaces() -> bool:

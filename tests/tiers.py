@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from scripts.run_tests import PARALLEL, TIERS, UNTIMED
+from scripts.run_tests import LIGHT, PARALLEL, TIERS, UNTIMED
 
 LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
 PURE_DIRECTORIES = re.compile(
@@ -62,8 +62,12 @@ def tier_of(item: pytest.Item) -> str:
 def stage_of(item: pytest.Item) -> str:
     """Return the stage of `scripts/test` that runs this test."""
     tier = tier_of(item)
-    if tier == "sim" or (tier == "fast" and _is_untimed(item.path, item.config)):
+    if tier == "sim" or item.get_closest_marker("untimed"):
         return UNTIMED
+    if tier == "fast" and _is_untimed(item.path, item.config):
+        return UNTIMED
+    if tier in ("process", "lab") and item.get_closest_marker("light"):
+        return LIGHT
     return PARALLEL if tier == "fast" or item.get_closest_marker("parallel") else tier
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from tests.agents.runner import AGENTS, ROOT, Resource
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 SERVICE = ROOT / "tests" / "agents" / "small_service.py"
 

@@ -12,7 +12,7 @@ from clusterd.cli.agent_templates import agent_template
 from clusterd.ocf.testing.subject import Subject
 from tests.agents.runner import AGENTS
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 SERVER = "python3 -m http.server PORT --bind 127.0.0.1"
 URL = "url=http://127.0.0.1:PORT"

@@ -9,7 +9,7 @@ from tests.agents.certificates import certificate
 from tests.agents.runner import AGENTS, Resource
 from tests.agents.test_api_service import command
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 
 @pytest.fixture

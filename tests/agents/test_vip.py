@@ -14,7 +14,7 @@ from tests.agents.fake_guard import FakeGuard
 from tests.agents.namespaces import Machine, listening, machine, two_machines
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.light]
 
 IPV4, IPV6 = "192.0.2.10", "2001:db8::10"
 

@@ -38,6 +38,8 @@ from tests.compat.stored_log import stored_entries, stored_snapshot
 from tests.fakes.backend import FakeBackend
 from tests.fakes.lbaas import Lbaas
 
+pytestmark = pytest.mark.untimed
+
 AGENTS = ROOT / "resource_agents"
 CONFIGURATIONS = [
     Path(__file__).with_name("site.yaml"),

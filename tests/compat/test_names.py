@@ -15,6 +15,8 @@ from clusterd.host.tool_directory import write_tool_directory
 from tests.compat import interfaces
 from tests.compat.release import RELEASES, ROOT, each_release
 
+pytestmark = pytest.mark.untimed
+
 NAMES = {
     kind: {name for release in RELEASES for name in release.fixture("names")[kind]}
     for kind in RELEASES[0].fixture("names")

@@ -8,7 +8,7 @@ import pytest
 from tests.compat.release import LATEST, RELEASES, ROOT, each_release, require_history
 
 # Both checks boot a daemon in its own namespaces.
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.light]
 
 
 @pytest.fixture

@@ -21,6 +21,8 @@ from tests.compat.schema import violations
 from tests.compat.stored_log import stored_entries, stored_snapshot
 from tests.fakes.backend import FakeBackend
 
+pytestmark = pytest.mark.untimed
+
 
 @each_release
 def test_log_entries_encode_to_the_same_bytes(release, tmp_path):

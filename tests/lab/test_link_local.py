@@ -29,6 +29,7 @@ from tests.lab.two_hosts import TwoHosts, boottime, inside
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.light,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces"),
 ]
 

@@ -24,6 +24,7 @@ from tests.lab.test_packaged_service import BIND_MOUNTS
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.light,
     pytest.mark.skipif(
         os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
     ),

@@ -12,7 +12,7 @@ import pytest
 
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 SECRET = "hunter2"  # noqa: S105  # Test value.
 SHOP = """#!/bin/sh

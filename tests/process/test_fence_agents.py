@@ -26,7 +26,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.wire.peer_calls import FENCE
 from tests.process.net_cluster import N1, N2, Endpoint, meshed
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 AGENTS = Path(__file__).parent / "fence_agents"
 PASSWORD = "hunter2-and-more"  # noqa: S105  # The secret that must not be seen.

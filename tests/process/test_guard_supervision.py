@@ -17,7 +17,7 @@ from clusterd.host.process import process_start_time
 from clusterd.model.names import InstanceName
 from tests.process.kernel_freezer import blocked_in_kernel
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 LEASE = 1.0
 SESSION = 3

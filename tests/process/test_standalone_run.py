@@ -13,7 +13,7 @@ from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.light]
 
 
 def run(

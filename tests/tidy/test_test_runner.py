@@ -15,7 +15,8 @@ from scripts.run_tests import DURATIONS, JournalEntry, read_journal
 ROOT = Path(__file__).resolve().parents[2]
 OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
-SETTINGS = "[pytest]\nmarkers =\n databases\n lab\n long\n parallel\n process\n sim\n"
+MARKERS = ("databases", "lab", "light", "long", "parallel", "process", "sim", "untimed")
+SETTINGS = "\n ".join(("[pytest]\nmarkers =", *MARKERS))
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -59,15 +60,24 @@ def test_process():
     meet("r")
     assert False
 @pytest.mark.lab
-def test_lab(): meet("w")
+def test_lab():
+    assert pathlib.Path("built").exists()
+    open("light", "r").close()  # Both lanes are taken until the light test has run.
+    meet("w")
+@pytest.mark.lab
+@pytest.mark.light
+def test_light(): open("light", "w").close()
 @pytest.mark.databases
 def test_database(): pass
 @pytest.mark.sim
 def test_simulation():
     assert os.sched_getscheduler(0) == os.SCHED_IDLE
+@pytest.mark.untimed
+def test_untimed(): test_simulation()
 @pytest.mark.process
 @pytest.mark.parallel
 def test_parallel():
+    open("before", "w").close()
     pathlib.Path("parallel").write_text(os.readlink("/proc/self/ns/pid"))
 """
 EXITING = """\
@@ -172,8 +182,10 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     project: Path,
 ) -> None:
     (project / "test_x.py").write_text(OVERLAPPING)
-    os.mkfifo(project / "fifo")
-    stages = ("--stage=good=touch good", "--stage=bad=sh -c 'exit 3'")
+    for name in ("fifo", "light", "before"):
+        os.mkfifo(project / name)
+    stages = ["--stage=good=touch good", "--stage=bad=sh -c 'exit 3'"]
+    stages.append("--before=build=sh -c 'cat before; sleep 2; touch built'")
 
     status, summary = run(project, "--all", "-n", "0", *stages)
 
@@ -182,7 +194,8 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     assert "databases: 1 passed, 0 failed" in summary
     assert "lab: 1 passed, 0 failed" in summary
     assert (project / "r").read_text() != (project / "w").read_text()
-    assert "untimed: 1 passed, 0 failed" in summary
+    assert "untimed: 2 passed, 0 failed" in summary
+    assert "light: 1 passed, 0 failed" in summary
     assert (project / "parallel").read_text() == str(OWN_PIDS.readlink())
     assert (project / "good").exists()
     outcomes = {e["stage"]: e["outcome"] for e in durations(project) if not e["test"]}

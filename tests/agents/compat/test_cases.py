@@ -21,7 +21,7 @@ from clusterd.runner.environment import build_environment
 from clusterd.runner.settings import Settings
 from tests.agents.compat.player import play
 
-pytestmark = [pytest.mark.process, pytest.mark.lab]
+pytestmark = [pytest.mark.process, pytest.mark.light, pytest.mark.lab]
 
 _META, _PARAMETER = "OCF_RESKEY_CRM_meta_", "OCF_RESKEY_"
 _OURS = ("interval", "timeout", "on_node", "on_node_uuid")

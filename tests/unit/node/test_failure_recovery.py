@@ -28,6 +28,8 @@ from clusterd.views.incidents import incidents
 from clusterd.views.status import history_since
 from tests.unit.node.harness import N1, N2, N3, WALL, World, three
 
+pytestmark = pytest.mark.untimed
+
 NODES = (N1, N2, N3)
 WEB = ResourceName("web")
 ERROR = AgentExited(run="", status=1, wall=0.0)

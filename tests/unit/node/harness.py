@@ -90,6 +90,8 @@ VIP = ResourceName("vip")
 VIP_COPY = InstanceName("vip")
 WALL = 1_700_000_000.0
 CODEC = WireCodec()
+SPARSE = replace(FAST, heartbeat=0.19)
+"""The timeouts of `fast` with half the heartbeats, which cost most of the CPU time."""
 
 
 def one_vip(release: Release = Release.KERNEL) -> Configuration:
@@ -604,9 +606,11 @@ class World:
         return computer
 
 
-def three(*, has_filter: bool = False, log_format: int = FORMAT) -> World:
+def three(
+    *, has_filter: bool = False, log_format: int = FORMAT, timing: Timing = FAST
+) -> World:
     """Return a settled cluster of three without resources."""
-    world = World(log_format=log_format)
+    world = World(timing, log_format)
     world.bootstrap(N1, has_filter=has_filter)
     world.run(2.0)
     for name in (N2, N3):

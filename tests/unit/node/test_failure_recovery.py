@@ -26,7 +26,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.views.failures import describe_failures, failures, restart_loops
 from clusterd.views.incidents import incidents
 from clusterd.views.status import history_since
-from tests.unit.node.harness import N1, N2, N3, WALL, World, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, World, three
 
 pytestmark = pytest.mark.untimed
 
@@ -64,7 +64,7 @@ def _cluster(
     action: str = "start",
     fault: AgentExited = ERROR,
 ) -> World:
-    world = three()
+    world = three(timing=SPARSE)
     for node in broken:
         world.computers[node].faults["web", action] = fault
     world.configure(N1, configuration)
@@ -269,7 +269,7 @@ def test_pauses_survive_a_new_coordinator_with_a_wrong_clock(step: float) -> Non
 
 
 def test_format_1_stores_no_backoff() -> None:
-    world = three()
+    world = three(timing=SPARSE)
     world.computers[N2].faults["web", "start"] = ERROR
     states = []
     world.watch = lambda: states.append(world.state(N1))

@@ -19,7 +19,7 @@ from clusterd.state.operations import rejection_reason
 from clusterd.state.reply import Accepted
 from clusterd.views.status import status_document
 from tests.unit.node.configured import apply, calls, loaded
-from tests.unit.node.harness import N1, N2, N3, WALL, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, three
 
 DB = """\
 resources: {db: {agent: test:Echo, meta: {release: process}OPERATIONS}}
@@ -55,7 +55,7 @@ def rate(world, **scores):
 
 
 def database(text=PLAIN, **scores):
-    world = three()
+    world = three(timing=SPARSE)
     rate(world, **scores)
     apply(world, text)
     return world
@@ -228,7 +228,7 @@ TIMEOUT = "timeout"
 
 def inspected(text=INSPECTED, evidence=ReleaseClass.PROCESS):
     """Return a cluster whose runners report evidence; n1 is the primary."""
-    world = three()
+    world = three(timing=SPARSE)
     for each in world.computers.values():
         each.evidence = evidence
     rate(world, n1=1001, n2=1000, n3=990)

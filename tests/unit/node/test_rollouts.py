@@ -16,7 +16,7 @@ from clusterd.state import command
 from clusterd.state.formats import FORMAT_1
 from clusterd.views.status import status_document
 from tests.unit.node.configured import loaded
-from tests.unit.node.harness import N1, N2, N3, WALL, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, three
 
 CLONE = """
 resources: {web: {agent: test:Echo, params: {v: $v}}}
@@ -48,7 +48,7 @@ class Cluster:
     """
 
     def __init__(self, text, v="old", w="old"):
-        self.world, self.text = three(), text
+        self.world, self.text = three(timing=SPARSE), text
         self.running = {}
         """The value of each running primitive, by node and name."""
         self.promoted, self.faults = set(), {}

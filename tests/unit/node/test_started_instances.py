@@ -15,7 +15,7 @@ from clusterd.state.command import CleanUp, ClearHold, Restart, SetHold, StartMo
 from clusterd.state.results import clean_up
 from clusterd.views.problems import removed_problems
 from tests.unit.node.configured import apply, calls, loaded
-from tests.unit.node.harness import N1, N2, N3, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, three
 
 MAINTENANCE = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
 END_MAINTENANCE = ClearHold(kind=HoldKind.MAINTENANCE)
@@ -35,7 +35,7 @@ class Site:
     """Three nodes whose agent finds an instance by name and `ip`, but not by `v`."""
 
     def __init__(self, text):
-        self.world = three()
+        self.world = three(timing=SPARSE)
         self.running = {node: [] for node in self.world.computers}
         self.fails = lambda _node, _run: False
         self.order = []

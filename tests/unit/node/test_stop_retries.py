@@ -11,7 +11,7 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.results import record
 from clusterd.views.failures import describe_failures, failures
 from tests.unit.node.configured import apply, running
-from tests.unit.node.harness import N1, N2, N3, WALL, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, three
 from tests.unit.node.remote.site import R1, Site, compute_clone, placed
 
 NODES = (N1, N2, N3)
@@ -156,7 +156,7 @@ def test_failed_stop_of_a_removed_resource_is_repeated():
 
 
 def test_group_returns_after_every_node_has_reported_not_configured():
-    world = three()
+    world = three(timing=SPARSE)
     _break(world, *NODES)
     apply(world, _route())
     world.run(2.0)
@@ -168,7 +168,7 @@ def test_group_returns_after_every_node_has_reported_not_configured():
 
 
 def test_not_configured_from_a_start_is_retried_on_every_node():
-    world = three()
+    world = three(timing=SPARSE)
     _break(world, *NODES, actions=["start"])
     apply(world, _route())
     assert all(_runs(world, each, "start") for each in NODES)

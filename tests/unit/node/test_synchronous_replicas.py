@@ -13,7 +13,7 @@ from clusterd.state.command import ClearHold, Release, RemoveMember, SetHold
 from clusterd.state.operations import REJECTED, rejection_reason
 from clusterd.state.reply import Accepted
 from tests.unit.node.configured import apply, calls
-from tests.unit.node.harness import N1, N2, N3, WALL, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, three
 from tests.unit.node.test_promotions import (
     GROUP,
     PLAIN,
@@ -44,7 +44,7 @@ def healthy(text=PLAIN):
 
 
 def five(count):
-    world = three()
+    world = three(timing=SPARSE)
     for name in ("n4", "n5"):
         world.join(name, through=N1)
         world.run(2.0)
@@ -211,7 +211,7 @@ def test_standby_of_the_primary_moves_the_role_only_beside_both_replicas(
 
 
 def test_first_promotion_needs_no_replica():
-    world = three()
+    world = three(timing=SPARSE)
     for node in (N2, N3):
         standby(world, node)
     rate(world, n1=1)

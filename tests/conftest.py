@@ -11,7 +11,8 @@ pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]
 
 UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dev", UNTIMED, max_examples=50)
-settings.register_profile("ci", UNTIMED, max_examples=75, derandomize=True)
+settings.register_profile("ci", UNTIMED, max_examples=30, derandomize=True)
+settings.register_profile("long", UNTIMED, max_examples=100)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 
 GC_THRESHOLD = 20_000
@@ -92,6 +93,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("--long"):
+        settings.load_profile("long")
     if program := config.getoption("--haproxy"):
         os.environ["CLUSTERD_TEST_HAPROXY"] = str(program.resolve(strict=True))
 

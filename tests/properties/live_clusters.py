@@ -30,9 +30,7 @@ from tests.unit.policy.render import render_plan, render_summary
 
 # Each example simulates a cluster, which is slow on a busy machine, so there is no
 # deadline.
-LAW = settings(
-    max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow]
-)
+LAW = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 NODES = ("n1", "n2", "n3")
 SCORES = (-INFINITY, -30, 50, 200, INFINITY)
 

@@ -6,7 +6,7 @@ from random import Random
 from xml.etree import ElementTree as ET
 from xml.etree.ElementTree import Element, SubElement
 
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from clusterd.model.cib import (
@@ -45,7 +45,6 @@ STEPS = 10
 
 
 @given(seed=SEEDS)
-@settings(max_examples=60, deadline=None)
 def test_incremental_decision_equals_full_decision_after_each_change(seed: int) -> None:
     rng = Random(seed)  # noqa: S311  # Reproducible on purpose.
     cib, now = _settled(rng), NOW

@@ -48,6 +48,11 @@ LATEST = Release("0.3.0", "b51a9a85b094ee5f01e8a394908b9dc2c2437fbd", format=3)
 RELEASES = (FIRST, SECOND, LATEST)
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda e: e.version)
+earlier_releases_long = pytest.mark.parametrize(
+    "release",
+    [pytest.param(e, marks=() if e is LATEST else pytest.mark.long) for e in RELEASES],
+    ids=lambda each: each.version,
+)
 
 
 def each_of_each_release(name, values):

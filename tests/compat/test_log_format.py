@@ -27,7 +27,9 @@ from clusterd.wire import command as wire
 from tests.compat import replay
 from tests.compat.log_format import entry_violations, snapshot_violations
 from tests.compat.release import (
+    FIRST,
     LATEST,
+    RELEASES,
     ROOT,
     SECOND,
     differences,
@@ -157,18 +159,30 @@ def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
         assert [b"excludes_format_" in each for each in answers] == [True] * 2, answers
 
 
+SUBJECTS = {
+    "promotion": (Theme.SERVICES, lambda each: each.has_database),
+    "fencing": (Theme.LEASES, lambda each: each.has_switch and each.watchdog),
+    "membership": (Theme.LOG, lambda each: each.initial_members == 1),
+}
+LONG_CASES = {(FIRST, "fencing"), (SECOND, "fencing"), (SECOND, "promotion")}
+
+
 @pytest.mark.sim
-@each_release
 @pytest.mark.parametrize(
-    ("theme", "is_wanted"),
+    ("subject", "release"),
     [
-        (Theme.SERVICES, lambda each: each.has_database),
-        (Theme.LEASES, lambda each: each.has_switch and each.watchdog),
-        (Theme.LOG, lambda each: each.initial_members == 1),
+        pytest.param(
+            subject,
+            release,
+            id=f"{subject}-{release.version}",
+            marks=pytest.mark.long if (release, subject) in LONG_CASES else (),
+        )
+        for subject in SUBJECTS
+        for release in RELEASES
     ],
-    ids=["promotion", "fencing", "membership"],
 )
-def test_simulated_cluster_keeps_to_the_released_format(release, theme, is_wanted):
+def test_simulated_cluster_keeps_to_the_released_format(release, subject):
+    theme, is_wanted = SUBJECTS[subject]
     drawn = (draw(seed, 3, theme) for seed in range(5000))
     capped = (replace(e, format=min(e.format, LATEST.format)) for e in drawn)
     wanted = (e for e in capped if e.format == release.format and is_wanted(e))

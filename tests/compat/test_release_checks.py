@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from tests.compat.release import LATEST, RELEASES, ROOT, each_release, require_history
+from tests.compat.release import ROOT, earlier_releases_long, require_history
 
 # Both checks boot a daemon in its own namespaces.
 pytestmark = [pytest.mark.lab, pytest.mark.light]
@@ -27,19 +27,14 @@ def _run(script):
     return done.returncode, done.stdout + done.stderr
 
 
-@pytest.mark.parametrize(
-    "release",
-    # The latest release offers all that the earlier ones did.
-    [pytest.param(e, marks=() if e is LATEST else pytest.mark.long) for e in RELEASES],
-    ids=lambda each: each.version,
-)
+@earlier_releases_long  # The latest release offers all that the earlier ones did.
 def test_public_interface_of_the_release_is_still_offered(checks):
     status, output = _run(checks / "check_surface.py")
 
     assert status == 0, output
 
 
-@each_release
+@earlier_releases_long
 def test_data_of_the_release_opens_and_stays_readable_for_it(checks, release):
     require_history(release)
 

@@ -15,6 +15,7 @@ from tests.corpus.cases import case_time, unpacked
 from tests.properties.outcomes import outcome
 
 
+@pytest.mark.long
 def test_cache_of_another_case_does_not_leak(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

@@ -142,6 +142,7 @@ def site(running: Site) -> Site:
     return running
 
 
+@pytest.mark.long
 def test_hung_node_is_switched_off_before_failover_and_then_on(site: Site) -> None:
     site.hang("n1")
 
@@ -149,7 +150,9 @@ def test_hung_node_is_switched_off_before_failover_and_then_on(site: Site) -> No
     site.await_return("n1")
 
 
-@pytest.mark.parametrize("name", ["n3", "n2"], ids=["onoff", "cycle"])
+@pytest.mark.parametrize(
+    "name", ["n3", pytest.param("n2", marks=pytest.mark.long)], ids=["onoff", "cycle"]
+)
 def test_failover_waits_until_a_slow_bmc_has_cut_the_power(
     site: Site, name: str
 ) -> None:

@@ -218,6 +218,7 @@ def _print_logs(cluster):
         print(f"--- {node.name}\n{cluster.log_of(node).read_text()}")  # noqa: T201
 
 
+@pytest.mark.long
 def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     cluster, release = operator.cluster, released_tree()
     first, second, last = operator.coordinator_last()
@@ -264,8 +265,9 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     operator.fail_over()
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("is_finalized_first", [False, True])
+@pytest.mark.parametrize(
+    "is_finalized_first", [False, pytest.param(True, marks=pytest.mark.long)]
+)
 def test_released_guard_and_runner_are_replaced_under_running_resources(
     operator, is_finalized_first
 ):

@@ -67,8 +67,10 @@ def _truncate(log: Path) -> None:
     ("harm", "words"),
     [
         pytest.param(_damage, "entry ", id="damaged entry"),
-        pytest.param(_truncate, "database", id="half of it"),
-        pytest.param(_overwrite, "not a database", id="something else"),
+        pytest.param(_truncate, "database", id="half of it", marks=pytest.mark.long),
+        pytest.param(
+            _overwrite, "not a database", id="something else", marks=pytest.mark.long
+        ),
         pytest.param(Path.unlink, "log is missing", id="nothing"),
     ],
 )

@@ -61,6 +61,7 @@ def test_cluster_survives_an_expired_certificate_and_a_ca_rotation() -> None:
         assert "is not a member of any cluster" in second.ctl("status").stderr
 
 
+@pytest.mark.long
 def test_failed_rotation_can_be_repeated_at_once_on_the_same_node() -> None:
     rotate = ("cluster", "key", "rotate", "--yes")
     with machines("n1", "n2", "n3") as nodes:

@@ -118,6 +118,7 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         _wait_online(first, 1)
 
 
+@pytest.mark.long
 def test_secrets_and_destroy_work_before_format_2():
     with machines("n1", "n2") as (first, second):
         first.bootstrap()

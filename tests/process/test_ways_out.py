@@ -105,7 +105,7 @@ def _overwrite_log(node: LocalDaemon) -> None:
     "harm",
     [
         _roll_back,
-        _lose_certificate,
+        pytest.param(_lose_certificate, marks=pytest.mark.long),
         pytest.param(_damage_identity, marks=pytest.mark.long),
         pytest.param(_overwrite_log, marks=pytest.mark.long),
     ],

@@ -4,7 +4,6 @@ import re
 import shutil
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 
 import pytest
@@ -46,6 +45,15 @@ apt-get -qq update
 apt-get -qq install --yes --download-only "$1"/clusterd_*.deb haproxy
 """
 """Fetches what the root directory `$0` lacks for the README's first command."""
+CLONE = """
+mkdir "$0/$2"
+cp -a "$0/$1/upper" "$0/$2"
+cd "$0/$2/upper"
+rm -rf var/lib/clusterd/* var/log/journal/*
+echo "$2" >etc/hostname
+echo "127.0.0.1 localhost $2" >etc/hosts
+tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
+"""
 FETCH = f"""
 import urllib.request as r
 for _ in range(6): print(r.urlopen("http://{VIP}/", timeout=2).read().decode())
@@ -79,6 +87,12 @@ def repository(tmp_path_factory):
 def shell(host, script):
     script = f"export DEBIAN_FRONTEND=noninteractive; cd /srv; exec 2>&1; {script}"
     return host.run("setsid", "--wait", "sh", "-ec", script, timeout=TIMEOUT)
+
+
+def clone_disk(rack, source, target):
+    """Give a host without power the packages that another one has installed."""
+    disks = rack.directory / "disks"
+    call(*rack.on_switch, "sh", "-ec", CLONE, disks, source.name, target.name)
 
 
 def readme_steps():
@@ -145,16 +159,18 @@ def test_page_gives_a_service_that_survives_a_power_cut(
         (rack.shared / "install").write_text(FIRST_BOOT)
         call("chmod", "-R", "a+rX", rack.shared)  # APT reads as another user.
         call(*rack.on_switch, "ip", "address", "add", f"{NETWORK}.1/24", "dev", "br0")
+        installed = {}
         for host, release in zip(rack.hosts, releases, strict=True):
             host.root = minimal_root(release)
+            if release in installed:
+                clone_disk(rack, installed[release], host)
             host.power_on()
             host.await_boot()
             route = ("ip", "route", "add", "default", "via", f"{NETWORK}.1")
             call("nsenter", f"--target={host.pid}", "--net", *route)
-
-        _, install = readme_steps()[0]
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda host: shell(host, install), rack.hosts))
+            if release not in installed:
+                shell(host, readme_steps()[0][1])
+                installed[release] = host
         for path in (
             "clusterd/prometheus/clusterd.rules.yaml",
             "ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml",

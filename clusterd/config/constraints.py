@@ -6,7 +6,7 @@ from typing import TypeVar
 
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.diagnostic import Code
-from clusterd.config.location_checks import read_check
+from clusterd.config.location_checks import implied_order, read_check
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.resource_sets import read_sets
 from clusterd.config.rules import read_when
@@ -76,7 +76,7 @@ class ConstraintReader:
                     found.append(self._named(entry, made))
         return (*found, *self._tickets(), *generated)
 
-    def _location(self, entry: MappingReader) -> Iterator[Location | RuledLocation]:
+    def _location(self, entry: MappingReader) -> Iterator[Constraint]:
         subject = _subject_key(entry)
         resource = self._symbols.resource(entry, "resource")
         general = RuledLocation(
@@ -92,14 +92,12 @@ class ConstraintReader:
         )
         word = entry.exactly_one(_NODE_SELECTORS)
         if word in ("when", "check"):
-            defined = self._symbols.sections
-            ruled = (
-                general
-                if word == "when"
-                else read_check(entry, general, self._resources, defined)
-            )
-            if ruled is not None and (subject != "resource" or resource is not None):
-                yield self._named(entry, ruled)
+            if subject == "resource" and resource is None:
+                return
+            if word == "when":
+                yield self._named(entry, general)
+            else:
+                yield from self._check(entry, general)
             return
         target = None if word is None else self._symbols.node(entry, word)
         score = _location_score(entry, word)
@@ -117,6 +115,18 @@ class ConstraintReader:
             points = INFINITY if node == target else -INFINITY
             made = self._node_location(general, node, points)
             yield self._named(entry, made, suffix=f"-{node}")
+
+    def _check(
+        self, entry: MappingReader, general: RuledLocation
+    ) -> Iterator[Constraint]:
+        """Expand `check` into a rule and an order."""
+        ruled = read_check(entry, general, self._resources, self._symbols.sections)
+        if ruled is None:
+            return
+        yield (location := self._named(entry, ruled))
+        check = entry.reference("check") or ""
+        if order := implied_order(self._resources, location, check):
+            yield self._named(entry, order, suffix="-order")
 
     def _required_member(
         self, entry: MappingReader, general: RuledLocation, node: NodeName

@@ -1,7 +1,8 @@
 """Expand the key `check` of a location constraint into a rule, and recognize that rule.
 
 A check is a cloned `clusterd:Check` or `clusterd:Ping`. It passes on a node where its
-attribute is above 0, and fails where that is 0 or not set.
+attribute is above 0, and fails where that is 0 or not set. The rule comes with an order
+constraint, so that a resource is not stopped only because a result is still missing.
 """
 
 from collections.abc import Collection
@@ -12,10 +13,10 @@ from clusterd.config.diagnostic import Code
 from clusterd.config.mapping_reader import MappingReader
 from clusterd.model.cib import Condition, Expression, Rule
 from clusterd.model.configuration import Configuration
-from clusterd.model.constraint import RuledLocation
+from clusterd.model.constraint import Order, OrderKind, RuledLocation
 from clusterd.model.inheritance import possible_params
 from clusterd.model.names import ConstraintName, ResourceName
-from clusterd.model.resource import Clone, Primitive
+from clusterd.model.resource import Clone, Primitive, Role
 from clusterd.model.score import INFINITY
 
 _AGENTS = ("ocf:clusterd:Check", "ocf:clusterd:Ping")
@@ -67,6 +68,27 @@ def read_check(
         return replace(ruled, name=check_constraint_name(location, name))
     entry.report.error(Code.WRONG_KIND, message, at, hint)
     return None
+
+
+def implied_order(
+    configuration: Configuration, location: RuledLocation, check: str
+) -> Order | None:
+    """Return the order that delays the resource's stop until the check has started.
+
+    By then the attribute is set, and the next plan has no stop if the check passes.
+    """
+    clone = configuration.top_of(ResourceName(check))
+    top = None if location.resource is None else configuration.top_of(location.resource)
+    if clone is None or top is None or top is clone:
+        return None
+    return Order(
+        name=ConstraintName(f"{location.name}-order"),
+        first=clone.name,
+        then=top.name,
+        then_action="demote" if location.role is Role.PROMOTED else "stop",
+        kind=OrderKind.OPTIONAL,
+        symmetrical=False,
+    )
 
 
 def find_check(

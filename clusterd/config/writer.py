@@ -17,7 +17,11 @@ from clusterd.config.field_text import (
 )
 from clusterd.config.load_balancers.expansion import without_generated
 from clusterd.config.load_balancers.trees import api_entries, balancer_tree
-from clusterd.config.location_checks import check_constraint_name, find_check
+from clusterd.config.location_checks import (
+    check_constraint_name,
+    find_check,
+    implied_order,
+)
 from clusterd.config.rules import rules_tree
 from clusterd.config.schema import NODE
 from clusterd.config.schema_bundles import BUNDLE
@@ -223,6 +227,15 @@ def _bundle(bundle: Bundle) -> Block:
 
 
 def _constraints(configuration: Configuration) -> Entries:
+    checks, implied = {}, set[str]()
+    for location in configuration.constraints:
+        if isinstance(location, RuledLocation) and (
+            check := find_check(configuration, location)
+        ):
+            order = implied_order(configuration, location, check)
+            if order is None or order in configuration.constraints:
+                checks[location.name] = check
+                implied |= {order.name} if order else set()
     found: Entries = []
     for key, kinds in (
         ("location", (Location, RuledLocation)),
@@ -231,20 +244,18 @@ def _constraints(configuration: Configuration) -> Entries:
         ("ticket", (Ticket,)),
     ):
         items = tuple(
-            _constraint(configuration, each)
+            _constraint(each, checks.get(each.name))
             for each in configuration.constraints
-            if isinstance(each, kinds)
+            if isinstance(each, kinds) and each.name not in implied
         )
         if items:
             found.append((key, Items(items)))
     return found
 
 
-def _constraint(configuration: Configuration, constraint: Constraint) -> Flow | Block:
-    default, check = derived_name(constraint), None
-    if isinstance(constraint, RuledLocation) and (
-        check := find_check(configuration, constraint)
-    ):
+def _constraint(constraint: Constraint, check: str | None) -> Flow | Block:
+    default = derived_name(constraint)
+    if check is not None and isinstance(constraint, RuledLocation):
         default = check_constraint_name(constraint, check)
         score = None if constraint.score == -INFINITY else constraint.score
         constraint = replace(constraint, when=None, score=score)

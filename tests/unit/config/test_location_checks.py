@@ -49,7 +49,7 @@ def loaded(text: str) -> Configuration:
     ],
 )
 def test_unset_attribute_scores_like_a_failed_check(entry, attribute, scores):
-    [location] = loaded(text_with(entry)).constraints
+    location, _ = loaded(text_with(entry)).constraints
 
     facts = [
         RuleFacts(attributes=each, is_undefined=lambda _: True)
@@ -86,6 +86,7 @@ def test_writer_restores_the_short_form():
     written = write(configuration)
 
     assert all(f"{{resource: vip, {each}}}" in written for each in entries)
+    assert "order" not in written
     assert loaded(written).constraints == configuration.constraints
 
 
@@ -95,4 +96,4 @@ def test_renaming_or_removing_a_check_updates_its_constraint():
     edited = remove_object(rename_object(text, "proxy", "front"), "api")
 
     names = [each.name for each in loaded(edited).constraints]
-    assert names == ["location-vip-check-front"]
+    assert names == ["location-vip-check-front", "location-vip-check-front-order"]

@@ -298,6 +298,9 @@ class ExecutorMachine:
         if self._force_stops and may_be_forced(job, result):
             self._force_stop(queue, job, result)
             return
+        if result.reason and not result.is_failure and result.operation != "monitor":
+            text = f"{result.operation} of {result.instance} succeeded: {result.reason}"
+            self._log("agent-warning", Level.WARNING, text)
         result = annotate_forced_stop(result, job.forced_by, exited.removed)
         if job.recurrence is not None:
             self._effects.append(CollectedAgent(run=exited.run))

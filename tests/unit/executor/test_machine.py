@@ -114,6 +114,17 @@ def test_start_is_run_and_its_result_reported() -> None:
     assert not bench.results[0].is_failure
 
 
+def test_exit_reason_of_a_successful_stop_is_logged() -> None:
+    bench = Bench()
+    bench.tell(Begin(operation=an_operation("1", "stop")))
+
+    stderr = "ocf-exit-reason:ignored: no hook\n"
+    effects = bench.tell(AgentExited(run="1", status=0, stderr=stderr, wall=1.0))
+
+    notes = [each.note.text for each in effects if isinstance(each, LogNote)]
+    assert notes == ["stop of vip succeeded: ignored: no hook"]
+
+
 def test_duplicate_operation_runs_once() -> None:
     bench = Bench()
     start = an_operation("1", "start")

@@ -27,6 +27,7 @@ from clusterd.host.runner_protocol import (
     encode,
 )
 from scripts.lab.waiting import wait_for_exit, wait_for_text, wait_until
+from tests.agents.runner import AGENTS
 from tests.process.runner_harness import (
     Daemon,
     RunnerProcess,
@@ -401,6 +402,26 @@ def test_agent_runs_in_its_resource_cgroup(tmp_path: Path, cgroup: Path) -> None
         exited = daemon.run(run_request(agent, instance="haproxy:1"))
 
     assert exited.stdout.rstrip().endswith("/clusterd-test/haproxy:1")
+
+
+def test_daemon_launched_by_a_script_resource_survives_a_forced_stop(
+    tmp_path: Path, cgroup: Path
+) -> None:
+    command = f"sh -c 'sleep 300 & echo $! >{tmp_path}/pid'"
+    facts = {"environment": {"OCF_RESKEY_start_command": command}, "release": "stop"}
+    script, detached = AGENTS / "Script", cgroup / "%detached"
+    with running_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
+        daemon = runner.connect()
+        daemon.run(run_request(script, "start", inspect=True, **facts))
+        pid = (tmp_path / "pid").read_text().strip()
+        stop = daemon.run(run_request(script, "stop", "r2", forced=True, **facts))
+    members = (detached / "cgroup.procs").read_text().split()
+    os.kill(int(pid), signal.SIGKILL)
+    wait_until("an empty cgroup", lambda: not (detached / "cgroup.procs").read_text())
+    detached.rmdir()
+
+    assert (stop.status, stop.leftovers) == (0, ())
+    assert pid in members
 
 
 def test_empty_cgroup_is_reported_once(tmp_path: Path, cgroup: Path) -> None:

@@ -3,6 +3,8 @@
 import glob
 import re
 import socket
+from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -12,6 +14,7 @@ from clusterd.cli.session import Session
 from clusterd.config.keepalived.hosts import Surroundings
 from clusterd.config.keepalived.source import CHARACTERS_MAX
 from clusterd.net.addresses import hosts_of
+from clusterd.netlink.route import RouteSocket, format_ip
 
 if TYPE_CHECKING:
     from clusterd.state.documents import StatusDocument
@@ -70,7 +73,8 @@ def _read(path: Path) -> bytes | None:
 
 def find_surroundings(session: Session, *, is_offline: bool) -> Surroundings:
     """Ask the cluster for its members, if there is one."""
-    alone = Surroundings(local_name=socket.gethostname().partition(".")[0])
+    hostname = socket.gethostname().partition(".")[0]
+    alone = Surroundings(local_name=hostname, local_addresses=_local_addresses())
     if is_offline:
         return alone
     try:
@@ -84,4 +88,16 @@ def find_surroundings(session: Session, *, is_offline: bool) -> Surroundings:
     members = {
         e["name"]: hosts_of(e["address"]) for e in nodes if e["state"] != "witness"
     }
-    return Surroundings(local_name=status["node"], members=members, size=len(nodes))
+    return replace(alone, local_name=status["node"], members=members, size=len(nodes))
+
+
+def _local_addresses() -> frozenset[str]:
+    try:
+        with closing(RouteSocket()) as kernel:
+            found = (
+                *kernel.addresses(socket.AF_INET),
+                *kernel.addresses(socket.AF_INET6),
+            )
+    except OSError:  # They only refine an assumption.
+        return frozenset()
+    return frozenset(format_ip(each.ip) for each in found)

@@ -3,7 +3,14 @@
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from ipaddress import IPv4Address, IPv6Address, ip_address
+from ipaddress import (
+    IPv4Address,
+    IPv4Interface,
+    IPv6Address,
+    IPv6Interface,
+    ip_address,
+    ip_interface,
+)
 
 from clusterd.config.import_report import ImportReport, Place
 from clusterd.config.keepalived.syntax import Statement, refuse_placeholder
@@ -33,6 +40,8 @@ class Address:
     place: Place
     ip: str
     params: dict[str, str]
+    key: str
+    """Identifies it on all hosts; instances can have the same link-local address."""
 
 
 def parse_ip(text: str) -> IPv4Address | IPv6Address | None:
@@ -58,7 +67,7 @@ def interface_name(place: Place, text: str, report: ImportReport) -> str:
 
 
 def read_addresses(
-    entries: Sequence[Statement], report: ImportReport
+    entries: Sequence[Statement], instance: str, report: ImportReport
 ) -> Iterator[Address]:
     """Yield the valid addresses. Raises KeepalivedError."""
     for entry in entries:
@@ -73,12 +82,12 @@ def read_addresses(
             text = "this line has several addresses; keepalived uses only the first"
             report.review(entry.place, f"{text}, but all were imported")
         for row in rows:
-            if address := _address(entry.place, row, report):
+            if address := _address(entry.place, row, instance, report):
                 yield address
 
 
 def _address(
-    place: Place, words: Sequence[str], report: ImportReport
+    place: Place, words: Sequence[str], instance: str, report: ImportReport
 ) -> Address | None:
     text, slash, length = words[0].partition("/")
     ip = parse_ip(text)
@@ -96,18 +105,25 @@ def _address(
         value = next(rest, "") if word in _WITH_VALUE else ""
         if word == "dev" and (nic := interface_name(place, value, report)):
             params["nic"] = nic
-        elif (converted := _option(word, value, ip.version)) is not None:
+        elif (
+            converted := _option(word, value, ip_interface(params["ip"]))
+        ) is not None:
             params |= converted
         else:
             option = f"{word} {value}".strip()
             report.left_behind(
                 place, f"`{option}` of {ip}: `clusterd:VIP` cannot set this"
             )
-    return Address(place, str(ip), params)
+    is_scoped = ip.version == 6 and ip.is_link_local
+    return Address(place, str(ip), params, f"{ip}%{instance}" if is_scoped else str(ip))
 
 
-def _option(word: str, value: str, version: int) -> dict[str, str] | None:
-    match word, value, version:
+def _option(
+    word: str, value: str, address: IPv4Interface | IPv6Interface
+) -> dict[str, str] | None:
+    match word, value, address.version:
+        case "brd" | "broadcast", _, 4 if value in ("+", str(address.network[-1])):
+            return {}
         case "label", _, 4 if value.isascii() and 0 < len(value) <= NAME_MAX:
             return {"label": value}
         case "scope", "global", _:

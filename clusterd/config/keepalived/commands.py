@@ -39,9 +39,16 @@ class Command:
 
     text: str
     account: Account = Account()
+    has_shell: bool = False
+    """The import has wrapped it in `sh -c` or `bash -c`."""
 
     def with_arguments(self, *arguments: str) -> "Command":
         """Return the command with further arguments."""
+        if self.has_shell:
+            shell, _, script = shlex.split(self.text)
+            return replace(
+                self, text=in_shell(f"{script} {shlex.join(arguments)}", shell)
+            )
         return replace(self, text=f"{self.text} {shlex.join(arguments)}")
 
     def run_by(self, account: Account) -> str:
@@ -78,7 +85,10 @@ def read_script(
 ) -> Command | None:
     """Read the command in the first value. Raises KeepalivedError."""
     text = statement.name.strip()
-    if re.search(r"\{\{ *[^. ]|<%|^(\$|<\w+>|@\w+@|%\w+%)", text) and "$(" not in text:
+    if (
+        re.search(r"\{\{ *(?!json )[^. ]|<%|^(\$|<\w+>|@\w+@|%\w+%)", text)
+        and "$(" not in text
+    ):
         raise placeholder_error(
             statement.place, text.split()[0] if "{{" not in text else text
         )
@@ -97,7 +107,7 @@ def read_script(
             f"`{statement.keyword}` has shell syntax, so `{shell}` runs it;"
             " keepalived 2 passes such syntax to a program as arguments",
         )
-        text = in_shell(text, shell)
+        return Command(in_shell(text, shell), account, has_shell=True)
     return Command(text, account)
 
 

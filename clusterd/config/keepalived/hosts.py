@@ -39,6 +39,8 @@ class Surroundings:
     """The addresses of the cluster's full members, by name; empty if unknown."""
     size: int = 0
     """The number of its nodes, including witnesses."""
+    local_addresses: frozenset[str] = frozenset()
+    """The IP addresses that this machine has now."""
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -123,10 +125,14 @@ class HostReader:
         local = self._surroundings.local_name
         name, origin = self._identify(clues) or (local, "where the import runs")
         host = self._add(clues, name, origin)
-        self._hosts.append(Host(units=[self._assume_peers(e) for e in host.units]))
+        held = self._surroundings.local_addresses if name == local else frozenset()
+        self._hosts.append(
+            Host(units=[self._assume_peers(e, held) for e in host.units])
+        )
 
-    def _assume_peers(self, unit: Unit) -> Unit:
-        is_first = unit.is_master or unit.priority > DEFAULT_PRIORITY
+    def _assume_peers(self, unit: Unit, held: frozenset[str]) -> Unit:
+        is_holder = any(each.ip in held for each in unit.addresses)
+        is_first = is_holder or unit.is_master or unit.priority > DEFAULT_PRIORITY
         priority = min(max(unit.priority + (-1 if is_first else 1), 1), OWNER_PRIORITY)
         self._report.review(
             unit.place,

@@ -166,7 +166,7 @@ class _UnitReader:
             read_integer(block.take("priority"), 1, OWNER_PRIORITY, report)
             or DEFAULT_PRIORITY
         )
-        listed = list(read_addresses(self._address_entries(block), report))
+        listed = list(read_addresses(self._address_entries(block), block.name, report))
         unit.addresses = [each for each in listed if self._is_new(each)]
         unit.hooks = self._hooks(block, "INSTANCE", unit.priority)
         unit.routes = list(read_routes(block, report))
@@ -204,9 +204,9 @@ class _UnitReader:
         return block.take_entries(*keywords)
 
     def _is_new(self, address: Address) -> bool:
-        first = self._addresses.get(address.ip)
+        first = self._addresses.get(address.key)
         if first is None:
-            self._addresses[address.ip] = address.place
+            self._addresses[address.key] = address.place
         else:
             self._report.left_behind(
                 address.place, f"{address.ip} is already in line {first.line}"
@@ -253,10 +253,14 @@ class _UnitReader:
         unit.macs = [mac] if mac else []
         tracked = {primary: own.place} if own and primary else {}
         for each in unit.addresses:
-            if each.params.get("nic", primary) != primary:
+            if each.params.get("nic", primary) not in (primary, mac and mac.name):
                 tracked.setdefault(each.params["nic"], each.place)
             elif primary:
                 each.params["nic"] = mac.name if mac else primary
+        for route in unit.routes:
+            name = interface_name(route.place, route.tracked, report)
+            if name and not (mac and name == mac.name):
+                tracked.setdefault(name, route.place)
         if block.take("dont_track_primary"):
             tracked.pop(primary, None)
         for name, place in tracked.items():

@@ -25,6 +25,8 @@ class NetworkCommands:
     place: Place
     add: str
     remove: str
+    tracked: str = ""
+    """The interface whose loss is a FAULT, if any."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,22 +60,26 @@ def _route(entry: Statement, kind: str) -> NetworkCommands:
     verb = "append" if "append" in words else "add" if "add" in words else "prepend"
     own = ("no_track", "inet", "inet6", "append", "add", "prepend")
     words = [each for each in words if each not in own]
+    device = words[words.index("dev") + 1] if "dev" in words[:-1] else ""
     hops = ""
     if "or" in words[2:-1]:  # `via A or B`
         at = words.index("or", 2)
         first, second = shlex.quote(words[at - 1]), shlex.quote(words[at + 1])
         hops = f" nexthop via {first} nexthop via {second}"
         del words[at - 2 : at + 2]
+        if device:  # The kernel finds it for each gateway.
+            words = [each for each in words if each not in ("dev", device)]
     ip = f"ip{' -6' if is_ipv6 else ''} {kind}"
     mark = "" if {"proto", "protocol"} & {*words} else f"protocol {_PROTOCOL} "
     if kind == "rule":
         what = mark + shlex.join(words)
         return NetworkCommands(
-            entry.place, f"{{ {ip} del {what}; {ip} add {what}; }}", f"{ip} del {what}"
+            entry.place, f"{ip} del {what}; {ip} add {what}", f"{ip} del {what}"
         )
     what = mark + shlex.join(words) + hops
-    add = f"{{ {ip} {verb} {what} || {ip} replace {what}; }}"
-    return NetworkCommands(entry.place, add, f"{ip} del {what}")
+    add = f"{ip} {verb} {what} || {ip} replace {what}"
+    tracked = "" if "no_track" in entry.words else device
+    return NetworkCommands(entry.place, add, f"{ip} del {what}", tracked)
 
 
 def read_virtual_mac(

@@ -37,7 +37,7 @@ def _match_units(hosts: Sequence[Host], report: ImportReport) -> list[dict[Host,
     by_key: dict[str, dict[Host, Unit]] = {}
     for host in hosts:
         for unit in host.units:
-            keys = [each.ip for each in unit.addresses] or [f"name {unit.name}"]
+            keys = [each.key for each in unit.addresses] or [f"name {unit.name}"]
             units = next((by_key[each] for each in keys if each in by_key), {})
             if host in units and unit.addresses:
                 report.left_behind(
@@ -137,13 +137,13 @@ class _UnitWriter:
         found: dict[str, Params] = defaultdict(dict)
         for host, unit in self._units.items():
             for each in unit.addresses:
-                if other := self._document.addresses.get(each.ip):
+                if other := self._document.addresses.get(each.key):
                     self._report.left_behind(
                         each.place, f"{each.ip} already moves as `{other}`"
                     )
                     continue
                 # The check of the link handles a lost carrier, without a fail count.
-                found[each.ip][host] = each.params | {"link_required": "no"}
+                found[each.key][host] = each.params | {"link_required": "no"}
         for ip, params in found.items():
             if len(params) < len(self._units):
                 self._report.review(
@@ -155,11 +155,11 @@ class _UnitWriter:
 
     def _routes(self) -> Iterator[tuple[str, str, Params]]:
         if any(each.routes for each in self._units.values()):
-            yield (
-                "routes",
-                "Script",
-                {host: _network_params(e.routes) for host, e in self._units.items()},
-            )
+            lenient = {"ignore_errors": "true"}  # As in keepalived, this moves nothing.
+            params = {
+                h: _network_params(e.routes) | lenient for h, e in self._units.items()
+            }
+            yield "routes", "Script", params
 
     def _transitions(self) -> Iterator[tuple[str, str, Params]]:
         for number in range(max(len(each.hooks) for each in self._units.values())):
@@ -202,6 +202,12 @@ class _UnitWriter:
 
 
 def _network_params(commands: Sequence[NetworkCommands]) -> dict[str, str]:
-    add = " && ".join(each.add for each in commands) or "true"
+    """Return the parameters of a Script that tries every command."""
+    adds = [each.add for each in commands]
+    add = (
+        adds[0]
+        if len(adds) == 1
+        else f"s=0; {''.join(f'{e} || s=1; ' for e in adds)}exit $s"
+    )
     remove = "".join(f"{each.remove}; " for each in reversed(commands))
     return {"start_command": in_shell(add), "stop_command": in_shell(f"{remove}true")}

@@ -40,7 +40,9 @@ _REFERENCE = re.compile(r'\$(?:\{(\w+)\}|(\w+)(?=[\s";]|$))')
 _CONDITION = re.compile(r"@(\^?)([\w.-]+)(?:\s+|$)")
 _INCLUDE = re.compile(r"""include[rmwba]? +["']?(.+?)["']? *;?""")
 _REPETITION = re.compile(r"~(SEQx?|LST) *\(([^)]*)\)")
-_TEMPLATE_CODE = re.compile(r"\{%|<%(?!=)|%\{|^\{\{-? *(range|if|else|end|with)\b")
+_TEMPLATE_CODE = re.compile(
+    r"\{%|<%(?!=)|%\{[ ~]*(if|for|else|end)|^\{\{-? *(range|if|else|end|with)\b"
+)
 
 
 class KeepalivedError(Exception):
@@ -116,7 +118,7 @@ class Preprocessor:
                 yield from self._expand(place, part, files, depth + 1)
         elif found := _INCLUDE.fullmatch(text):
             yield from self._include(place, found[1], files)
-        elif _TEMPLATE_CODE.search(re.sub(r'"[^"]*"|auth_pass.*', "", text)):
+        elif _TEMPLATE_CODE.search(re.sub(r'".*"|auth_pass.*', "", text)):
             raise KeepalivedError(
                 place, "this line is template code; import the rendered file"
             )

@@ -193,7 +193,15 @@ class _Parser:
         levels = next(
             (n for n, kind in enumerate(kinds) if keyword in KEYWORDS.get(kind, ())), 0
         )
-        if levels <= self._unclosed:
+        if self._is_closed_early(keyword):
+            self._unclosed += 1
+            self._open.append(self._open[-1].children[-1])
+            self._report.review(
+                place,
+                f"the braces put `{keyword}` outside its block, where keepalived"
+                " ignores it; it was read as a part of that block",
+            )
+        elif levels <= self._unclosed:
             for _ in range(levels):
                 self._close_missing(f"before line {place.line}")
         elif levels and keyword in _TOP_BLOCKS:
@@ -204,6 +212,14 @@ class _Parser:
             )
             return self._open[0]
         return self._open[-1]
+
+    def _is_closed_early(self, keyword: str) -> bool:
+        """Tell whether a surplus `}` has parted the keyword from its block."""
+        block = self._open[-1]
+        if self._unclosed >= 0 or not block.children or block.kind == "list":
+            return False
+        inner = KEYWORDS.get(block.children[-1].kind, ())
+        return keyword in inner and keyword not in KEYWORDS[block.kind]
 
     def _open_block(self, place: Place) -> None:
         if len(self._open) > DEPTH_MAX:

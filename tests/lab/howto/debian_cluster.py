@@ -137,12 +137,12 @@ class DebianCluster(DebianHosts):
 
 
 @contextlib.contextmanager
-def debian_hosts(directory, packages=()):
+def debian_hosts(directory, packages=(), count=3):
     """Boot the hosts. They have no mirror, but `packages` are in their apt cache."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = (ROOT, sys.prefix, sys.base_prefix)
-    with Rack(directory, hosts=3, read_only=visible) as rack:
+    with Rack(directory, hosts=count, read_only=visible) as rack:
         _write_image(rack.shared, packages)
         for host in rack.hosts:
             host.power_on()
@@ -155,10 +155,10 @@ def debian_hosts(directory, packages=()):
 
 
 @contextlib.contextmanager
-def debian_cluster(directory, packages=()):
+def debian_cluster(directory, packages=(), count=3):
     """Boot the hosts, and observe the VIP."""
     with contextlib.ExitStack() as stack:
-        rack = stack.enter_context(debian_hosts(directory, packages)).rack
+        rack = stack.enter_context(debian_hosts(directory, packages, count)).rack
         holders = AddressObserver(VIP)
         stack.callback(holders.stop)
         for host in rack.hosts:

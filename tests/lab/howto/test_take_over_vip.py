@@ -7,7 +7,9 @@ import sys
 import pytest
 
 from scripts.lab.cluster import ROOT
+from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
+from scripts.lab.traffic import outage
 from scripts.lab.waiting import wait_until
 from tests.lab.howto.debian_cluster import (
     COROSYNC_UP,
@@ -20,6 +22,11 @@ from tests.lab.howto.page import TIMEOUT, follow, section, shell
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("systemd")]
 
 KEEPALIVED = """\
+vrrp_script web {{
+    script "/bin/systemctl is-active web"
+    interval 2
+    timeout 20
+}}
 vrrp_instance web {{
     state BACKUP
     interface eth0
@@ -28,6 +35,11 @@ vrrp_instance web {{
     virtual_ipaddress {{
         {address}/24
     }}
+    track_script {{
+        web
+    }}
+    notify_master "/bin/touch /run/master"
+    notify_backup "/bin/touch /run/backup"
 }}
 """
 RESOURCE = f"""\
@@ -52,8 +64,8 @@ def _write(path, text):
 
 
 @contextlib.contextmanager
-def _web_servers(directory, packages):
-    with debian_cluster(directory, packages) as cluster:
+def _web_servers(directory, packages, count=3):
+    with debian_cluster(directory, packages, count) as cluster:
         unit = _write("/etc/systemd/system/web.service", SERVICE)
         cluster.on_all(f"{unit}systemctl enable --now web")
         cluster.on_all(
@@ -62,15 +74,19 @@ def _web_servers(directory, packages):
         yield cluster
 
 
-def _take_over(cluster, title, old_units):
-    """Follow the section, then check that only clusterd moves the address."""
+def _follow(cluster, title):
+    """Follow the section; return the seconds in which no host had the address."""
     cluster.begin_measurement()
     form_cluster(cluster)
     cluster.begin_measurement()
+    hosts = {"n3": cluster.hosts["n2"], **cluster.hosts}  # A pair has one backup.
+    follow(section("take-over-a-vip.md", title), hosts, {})
+    return cluster.end_measurement(title)
 
-    follow(section("take-over-a-vip.md", title), cluster.hosts, {})
 
-    vacant = cluster.end_measurement(title)
+def _take_over(cluster, title, old_units):
+    """Follow the section, then check that only clusterd moves the address."""
+    vacant = _follow(cluster, title)
     shell(cluster.hosts["n1"], "clusterctl status --check")
     host = cluster.holder()
     host.cut_off()  # Unlike a power cut, this needs the address to be under the lease.
@@ -83,7 +99,7 @@ def _take_over(cluster, title, old_units):
 
 
 def _start_keepalived(cluster):
-    for host, priority in zip(cluster.hosts.values(), (150, 100, 50), strict=True):
+    for host, priority in zip(cluster.hosts.values(), (150, 100, 50), strict=False):
         text = KEEPALIVED.format(priority=priority, address=VIP)
         script = _write("/etc/keepalived/keepalived.conf", text)
         shell(host, f"{script}systemctl enable --now keepalived")
@@ -109,6 +125,25 @@ def test_address_of_keepalived_is_taken_over_in_place(tmp_path):
         _start_keepalived(cluster)
 
         assert _take_over(cluster, "From keepalived", "keepalived") == 0
+
+
+def test_address_of_a_bare_pair_is_taken_over_without_a_lost_request(tmp_path):
+    with _web_servers(tmp_path, ["keepalived"], count=2) as cluster:
+        _start_keepalived(cluster)
+        cluster.begin_measurement()
+        cluster.on_all("rm -f /run/master /run/backup")
+        since = boot_now()
+
+        assert _follow(cluster, "From keepalived") == 0
+
+        assert outage(cluster.traffic.since(since)).failed == 0
+        assert cluster.on_all("ls /run | grep -xE 'master|backup'") == [
+            "master\n",
+            "backup\n",
+        ]
+        cluster.power_off(cluster.hosts["n1"])
+        cluster.end_measurement("power cut of the holder")
+        assert cluster.holders.now == ("n2",)
 
 
 def test_address_of_keepalived_is_taken_over_after_a_clean_stop(tmp_path):

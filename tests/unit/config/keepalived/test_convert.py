@@ -75,6 +75,7 @@ def test_script_becomes_a_check_with_its_timing_and_user():
         ('"check \'a | b\' \\"c d\\" #e"', ["check", "a | b", "c d", "#e"]),
         ('"</dev/tcp/127.0.0.1/80"', ["bash", "-c", "</dev/tcp/127.0.0.1/80"]),
         ('"ss -l | grep -q ${PORT}"', ["sh", "-c", "ss -l | grep -q ${PORT}"]),
+        ('"curl -w \\"%{http_code}\\" a"', ["curl", "-w", "%{http_code}", "a"]),
         ("/bin/check ignored", ["/bin/check"]),
     ],
 )
@@ -331,11 +332,37 @@ def test_file_is_matched_to_a_member(name, node, lines):
     assert _scores(imported(file))["n2"] == 7
 
 
-def test_only_file_belongs_to_the_local_node():
-    found = imported(instance("priority 150"))
+@pytest.mark.parametrize(
+    ("state", "priority", "held", "assumed"),
+    [
+        ("BACKUP", 150, (), 149),
+        ("MASTER", 100, (), 99),
+        ("BACKUP", 100, (), 101),
+        ("BACKUP", 100, ["203.0.113.10"], 99),
+    ],
+)
+def test_only_file_belongs_to_the_local_node(state, priority, held, assumed):
+    found = imported(instance(f"state {state}", f"priority {priority}"), held=held)
 
-    assert _scores(found) == {"n1": 150}
-    assert "with priority 149" in found.report
+    assert _scores(found) == {"n1": priority}
+    assert f"value: n1}}, score: {assumed}}}" in found.text
+    assert f"with priority {assumed}" in found.report
+
+
+def test_each_instance_can_have_the_same_link_local_address():
+    first = instance(name="a", address="fe80::1/64")
+
+    found = imported(first + first.replace("eth0", "eth1").replace(" a ", " b "))
+
+    assert (found.params("a")["nic"], found.params("b")["nic"]) == ("eth0", "eth1")
+
+
+def test_interface_of_a_route_is_required_unless_it_has_no_track():
+    routes = "virtual_routes {\n10.0.0.0/8 dev eth1\n10.1.0.0/16 dev eth2 no_track\n}"
+
+    clones = imported(instance(routes)).yaml["clones"]
+
+    assert list(clones) == ["link-eth0-clone", "link-eth1-clone"]
 
 
 def test_unconfirmed_names_are_variables():

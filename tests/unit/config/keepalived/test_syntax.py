@@ -27,6 +27,8 @@ _SPELLINGS = {
     "missing brace of a block": lambda text: text.replace(
         "}\ntrack_file", "track_file"
     ),
+    "surplus inner brace": lambda text: text.replace("hunter22\n", "hunter22\n}"),
+    "missing opening brace": lambda text: text.replace("inside {", "inside"),
     "surplus brace": lambda text: text.replace(
         "}\nvrrp_instance", "}\n}\nvrrp_instance"
     ),

@@ -116,11 +116,15 @@ class Site:
 class ImportedSite(Site):
     """The same hosts, after clusterd has taken over from a killed keepalived."""
 
+    def __init__(self, built, texts):
+        super().__init__(built, texts)
+        self.cluster = Cluster(built)
+        self.cluster.start_all()
+        self.cluster.form(timing="default")
+
     def take_over(self):
         """Return the report of the import."""
-        cluster = self.cluster = Cluster(self.lab)
-        cluster.start_all()
-        cluster.form(timing="default")
+        cluster = self.cluster
         first, *backups = self.lab.nodes
         files = [str(self.lab.directory / f"{e.name}.conf") for e in self.lab.nodes]
         out = str(self.lab.directory / "site.yaml")
@@ -130,8 +134,9 @@ class ImportedSite(Site):
             node.send_signal(signal.SIGKILL, "^keepalived")
         log = self.lab.directory / "addresses.log"
         first.spawn(["ip", "-o", "-4", "monitor", "address"], log)
-        cluster.ctl(first, "config", "apply", out, "--yes", timeout=120)
-        wait_until("the address has a lifetime", lambda: NETWORK in log.read_text())
+        cluster.ctl(first, "config", "apply", out, "--yes", "--wait", timeout=120)
+        first.run(["ip", "address", "add", "127.0.0.2/8", "dev", "lo"])
+        wait_until("all events are logged", lambda: "127.0.0.2" in log.read_text())
         assert "Deleted" not in log.read_text()
         return report
 

@@ -25,6 +25,8 @@ from clusterd.config.keepalived.values import (
 )
 
 WEIGHT_MAX = 254
+_LINK_RISE = 4
+"""Like VRRP after a FAULT, wait 3 s for the peers before taking an address."""
 _COUNT_MAX = 1_000_000
 _DEFINED_BY = {
     "track_script": ("vrrp_script",),
@@ -60,7 +62,7 @@ class Track:
 
 def link_check(place: Place, interface: str) -> Check:
     """Return the check of an interface."""
-    params = {"interfaces": interface}
+    params = {"interfaces": interface, "rise": str(_LINK_RISE)}
     return Check(
         place=place, kind="track_interface", name=f"link-{interface}", params=params
     )

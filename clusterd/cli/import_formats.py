@@ -20,6 +20,11 @@ from clusterd.config.keepalived.source import KeepalivedError, is_keepalived
 from clusterd.config.writer import write
 from clusterd.model.names import is_valid_name
 
+_UNKNOWN_FORMAT = (
+    "is neither a CIB, the output of `crm configure show`, nor a keepalived.conf with a"
+    " `vrrp_instance` or `virtual_server`"
+)
+
 
 class UnreadableInputError(Exception):
     """The input cannot be converted; the message gives the places and reasons."""
@@ -93,7 +98,8 @@ def _convert_pacemaker(name: str, data: bytes) -> Converted:
         place = f"{name}:{error.line}" if error.line else name
         raise UnreadableInputError(f"{place}: error: {error}") from None
     except CibError as error:
-        raise UnreadableInputError(str(error)) from None
+        hint = "" if b"<" in data[:100] else f"\n{name} {_UNKNOWN_FORMAT}"
+        raise UnreadableInputError(f"{error}{hint}") from None
     return Converted(
         name=name,
         text=write(imported.configuration),

@@ -14,6 +14,7 @@ import time
 import pytest
 
 from scripts.lab.cluster import Cluster
+from scripts.lab.forming import init_and_join
 from scripts.lab.topology import NETWORK, lab
 from scripts.lab.waiting import wait_until
 
@@ -120,7 +121,14 @@ class ImportedSite(Site):
         super().__init__(built, texts)
         self.cluster = Cluster(built)
         self.cluster.start_all()
-        self.cluster.form(timing="default")
+        init_and_join(self._enrol, built.nodes, "--timing=default")
+        for each in built.nodes:
+            self.cluster.ctl(built.nodes[0], "wait", each.name, "--for=online")
+
+    def _enrol(self, node, *words):
+        """Run `clusterctl`, so that the cluster uses the first link only."""
+        address = [] if "token" in words else [f"--address={node.address}"]
+        return self.cluster.ctl(node, *words, *address).stdout
 
     def take_over(self):
         """Return the report of the import."""

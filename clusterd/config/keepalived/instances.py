@@ -35,6 +35,7 @@ from clusterd.config.keepalived.values import (
 DEFAULT_PRIORITY = 100
 OWNER_PRIORITY = 255
 _ADDRESS_LISTS = ("virtual_ipaddress", "virtual_ipaddress_excluded")
+_UNWEIGHTED_IN_GROUP = ("track_script", "track_file")
 _NOTIFY = ("notify", "notify_master", "notify_backup", "notify_fault", "notify_stop")
 
 
@@ -66,12 +67,12 @@ class Unit:
     macs: list[VirtualMac] = field(default_factory=list)
 
     def add_track(self, track: Track) -> None:
-        """Add a track; the instances of a sync group often repeat one."""
-        key = (track.check.kind, track.check.name, track.on_pass, bool(track.weight))
-        if all(
-            key != (e.check.kind, e.check.name, e.on_pass, bool(e.weight))
-            for e in self.tracks
-        ):
+        """Add a track, unless an equal one exists, as often in a sync group."""
+        effects = [
+            (e.check.params, e.check.name, e.on_pass, e.weight)
+            for e in (track, *self.tracks)
+        ]
+        if effects.count(effects[0]) == 1:
             self.tracks.append(track)
 
 
@@ -272,19 +273,26 @@ class _UnitReader:
         keeps_weights = group is None or group.take_all(
             "global_tracking", "sync_group_tracking_weight"
         )
+        own = [] if block.find("dont_track_primary") else block.find("interface")[-1:]
+        listed: dict[tuple[str, str], Track] = {}
         for place, track in self._tracks.read(block):
-            is_dropped = (
-                track.check.kind in ("track_script", "track_file") and not keeps_weights
-            )
-            if track.weight and (unit.priority == OWNER_PRIORITY or is_dropped):
-                where = (
-                    "in a member of a sync group" if is_dropped else "at priority 255"
-                )
-                self._report.left_behind(
-                    place,
-                    f"`{track.check.name}` has a weight, so keepalived ignores it"
-                    f" too {where}",
-                )
+            check, why = track.check, ""
+            is_own = any(check.params.get("interfaces") == each.name for each in own)
+            if listed.setdefault((check.kind, check.name), track) is not track:
+                why = "is listed twice"
+            elif is_own and (track.weight or track.on_pass):
+                why = "is the instance's own interface"
+            elif track.weight and unit.priority == OWNER_PRIORITY:
+                why = "has a weight at priority 255"
+            elif (
+                track.weight
+                and check.kind in _UNWEIGHTED_IN_GROUP
+                and not keeps_weights
+            ):
+                why = "has a weight in a member of a sync group"
+            if why:
+                text = f"`{check.name}` {why}, so keepalived ignores this entry too"
+                self._report.left_behind(place, text)
             else:
                 unit.add_track(track)
 

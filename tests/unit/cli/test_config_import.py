@@ -126,3 +126,12 @@ def test_keepalived_template_is_usage_error(tmp_path: Path) -> None:
 
 def test_several_cibs_are_refused(file: Path) -> None:
     assert "is not a keepalived.conf" in str(run(file, file).exception)
+
+
+def test_file_of_no_known_format_names_the_formats(file: Path) -> None:
+    file.write_text("# vrrp_instance web {\n")
+
+    found = run(file)
+
+    assert found.return_value == Exit.USAGE
+    assert "nor a keepalived.conf" in found.stderr

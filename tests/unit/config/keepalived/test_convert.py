@@ -357,6 +357,16 @@ def test_each_instance_can_have_the_same_link_local_address():
     assert (found.params("a")["nic"], found.params("b")["nic"]) == ("eth0", "eth1")
 
 
+def test_weight_of_the_own_interface_and_a_repeated_entry_are_only_reported():
+    entries = "track_interface {\neth0 weight 7\neth1 weight 8\neth1 weight 9\n}"
+
+    found = imported(instance(entries))
+
+    assert [e for e in (7, 8, 9) if f"score: {e}}}" in found.text] == [8]
+    assert ":4: not imported: `link-eth0` is the instance's own" in found.report
+    assert ":6: not imported: `link-eth1` is listed twice" in found.report
+
+
 def test_interface_of_a_route_is_required_unless_it_has_no_track():
     routes = "virtual_routes {\n10.0.0.0/8 dev eth1\n10.1.0.0/16 dev eth2 no_track\n}"
 

@@ -83,7 +83,8 @@ class Switch:
     def drop_randomly(self, paths: Paths, percent: float) -> Heal:
         """Drop each frame with this probability."""
         limit = round(percent * 100)
-        return self._add_rule(paths, f"numgen random mod 10000 < {limit} drop")
+        chance = f"numgen random mod 10000 < {limit}" if limit < 10000 else ""
+        return self._add_rule(paths, f"{chance} drop")
 
     def drop_udp(self, paths: Paths) -> Heal:
         """Drop UDP, as a firewall does that admits only the cluster's TCP port."""

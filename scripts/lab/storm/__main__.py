@@ -13,10 +13,10 @@ from pathlib import Path
 from clusterd.safety.timing import PROFILES
 from scripts.lab.cluster import ROOT
 from scripts.lab.rack import cgroup2_root
-from scripts.lab.storm.campaign import Campaign, Options
+from scripts.lab.storm.campaign import Campaign, Options, default_faults
 from scripts.lab.storm.commands import COMMANDS, default_commands
-from scripts.lab.storm.schedule import ROLES, Placement, default_faults
-from scripts.lab.storm.workload import VOTERS
+from scripts.lab.storm.schedule import ROLES, Placement
+from scripts.lab.storm.workload import PAIR, PAIR_KINDS, VOTERS
 
 
 def main() -> int:
@@ -27,8 +27,16 @@ def main() -> int:
         parser.error(f"--package: {given.package} is not a file")
     if extra := {*(given.commands or ())} - {*default_commands(given.postgresql)}:
         parser.error(f"--commands: {', '.join(sorted(extra))} needs --postgresql")
-    if extra := {*(given.faults or ())} - {*default_faults(given.postgresql)}:
-        parser.error(f"--faults: {', '.join(sorted(extra))} needs --postgresql")
+    faults = default_faults(has_postgres=given.postgresql, kind=given.pair)
+    if extra := {*(given.faults or ())} - {*faults}:
+        listed = ", ".join(sorted(extra))
+        parser.error(f"--faults: {listed} needs --postgresql or another --pair")
+    if given.pair and (given.postgresql or given.fencing or given.siege):
+        parser.error("--pair excludes --postgresql, --fencing and --siege")
+    first = _placement("n1,n2,n1,n2" if given.pair else "n1,n2,n3,n2")
+    placement = given.placement or first
+    if given.pair and not {*placement.values()} <= {*PAIR}:
+        parser.error(f"--placement: a pair has only {' and '.join(PAIR)}")
     if os.geteuid() != 0 or cgroup2_root() is None:
         sys.exit("the storm boots hosts with systemd, which needs root and cgroup v2")
     if not all(map(shutil.which, ("systemctl", "dbus-daemon"))):
@@ -42,12 +50,13 @@ def main() -> int:
             seed=given.seed,
             rounds=given.round or rounds,
             commands=given.commands or default_commands(given.postgresql),
-            faults=given.faults or default_faults(given.postgresql),
-            placement=given.placement,
+            faults=given.faults or faults,
+            placement=placement,
             siege=given.siege,
             timing=given.timing,
             has_fencing=given.fencing,
             has_postgres=given.postgresql,
+            pair=given.pair,
             keeps_going=given.keep_going,
             timeout=given.timeout,
             logs=given.logs,
@@ -67,7 +76,10 @@ def _build_package(directory: str) -> Path:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="scripts/storm", description=__doc__)
     add = parser.add_argument
-    faults = default_faults(has_postgres=True)
+    faults = dict.fromkeys(
+        default_faults(has_postgres=True, kind="")
+        + default_faults(has_postgres=False, kind="storage")
+    )
     add("--rounds", type=_positive, default=10, help="number of rounds (default: 10)")
     add("--seed", type=int, default=1, help="seed of the schedule (default: 1)")
     add(
@@ -104,9 +116,9 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--placement",
         type=_placement,
-        default="n1,n2,n3,n2",
         metavar="NODES",
-        help=f"first nodes of {', '.join(ROLES)} (default: n1,n2,n3,n2)",
+        help=f"first nodes of {', '.join(ROLES)} (default: n1,n2,n3,n2;"
+        " in a pair n1,n2,n1,n2)",
     )
     add(
         "--siege",
@@ -117,6 +129,13 @@ def _parser() -> argparse.ArgumentParser:
     add("--timing", choices=PROFILES, default="", help="timing profile of the cluster")
     add("--fencing", action="store_true", help="configure a fence device")
     add("--postgresql", action="store_true", help="also run a replicated PostgreSQL")
+    add(
+        "--pair",
+        choices=PAIR_KINDS,
+        default="",
+        help="run on two nodes: with the defaults, a fence device, a tie-breaker on a"
+        " share, or `on-doubt: start`",
+    )
     add(
         "--timeout",
         type=_positive,

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from clusterd.api.client import ApiError
 from scripts.lab.host import LabError
-from scripts.lab.storm import schedule
+from scripts.lab.storm import pair, schedule
 from scripts.lab.storm.commands import default_commands
 from scripts.lab.storm.inspection import ViolationError, current_placement
 from scripts.lab.storm.rounds import RoundRunner
@@ -42,21 +42,28 @@ class Options:
     timing: str
     has_fencing: bool
     has_postgres: bool
+    pair: str
     keeps_going: bool
     timeout: int
     logs: Path
 
 
+def default_faults(*, has_postgres: bool, kind: str) -> tuple[str, ...]:
+    """Return the faults of a storm; `kind` is that of a pair, or empty."""
+    return pair.default_faults(kind) if kind else schedule.default_faults(has_postgres)
+
+
 def replay_command(options: Options, number: int, placement: Placement) -> str:
     """Return the command line that runs one round alone."""
+    faults = default_faults(has_postgres=options.has_postgres, kind=options.pair)
     values = {
+        "pair": options.pair or False,
         "seed": options.seed,
         "round": number,
         "placement": ",".join(placement[each] for each in schedule.ROLES),
         "commands": options.commands != default_commands(options.has_postgres)
         and ",".join(options.commands),
-        "faults": options.faults != schedule.default_faults(options.has_postgres)
-        and ",".join(options.faults),
+        "faults": options.faults != faults and ",".join(options.faults),
         "siege": options.siege or False,
         "timing": options.timing or False,
         "package": options.is_package_kept and options.package,
@@ -121,8 +128,10 @@ class Campaign:
                 timing=options.timing,
                 has_fencing=options.has_fencing,
                 has_postgres=options.has_postgres,
+                pair=options.pair,
             ) as site:
-                runner = RoundRunner(site, options.timeout, log)
+                kind = pair.PairRunner if options.pair else RoundRunner
+                runner = kind(site, options.timeout, log)
                 runner.arrange(options.placement)
                 _say(f"new cluster after {time.monotonic() - began:.0f} s")
                 while self._pending and self._run_round(runner, self._pending[0]):
@@ -140,13 +149,13 @@ class Campaign:
     def _run_round(self, runner: RoundRunner, number: int) -> bool:
         options, site, began = self._options, runner.site, time.monotonic()
         placement = current_placement(site)
-        plan = (
-            schedule.siege(options.siege)
-            if options.siege
-            else schedule.draw(
-                options.seed, number, placement, options.commands, options.faults
-            )
-        )
+        choices = (options.commands, options.faults)
+        if options.siege:
+            plan = schedule.siege(options.siege)
+        elif options.pair:
+            plan = pair.draw(options.pair, options.seed, number, placement, choices)
+        else:
+            plan = schedule.draw(options.seed, number, placement, *choices)
         title = f"round {number}: {plan}"
         runner.log(title)
         report = ""

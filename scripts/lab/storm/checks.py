@@ -137,7 +137,8 @@ def allowed_hosts(state: Tree, parent: str) -> frozenset[str]:
     return frozenset(
         node
         for node in (NODES if parent == "pages" else VOTERS)
-        if not {f"standby {node}", f"ban {parent} {node}"} & state["holds"].keys()
+        if node in state.get("nodes", NODES)
+        and not {f"standby {node}", f"ban {parent} {node}"} & state["holds"].keys()
     )
 
 

@@ -9,7 +9,9 @@ from enum import Enum, auto
 
 from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Host
-from scripts.lab.storm.observer import list_processes
+from scripts.lab.storm.observer import PEER_PORT, list_processes
+from scripts.lab.storm.workload import SHARE
+from scripts.lab.waiting import wait_until
 
 Heal = Callable[[], None]
 Inject = Callable[[Host, Host], Heal]
@@ -22,7 +24,7 @@ add chain inet storm {hook} {{ type filter hook {hook} priority -300; }}
 add rule inet storm {hook} iifname != "lo" oifname != "lo" {match} drop
 """
 _HOGS = 6
-_PEER_PORT = 7447
+_SHUTDOWN_TIMEOUT = 120.0
 
 
 class Reach(Enum):
@@ -48,6 +50,12 @@ class Fault:
     reach: Reach
     is_instant: bool = False
     role: str = ""
+    is_lossy: bool = False
+
+    @property
+    def can_separate(self) -> bool:
+        """Whether two nodes may not hear each other although both daemons run."""
+        return self.is_lossy or self.reach not in (Reach.NONE, Reach.SILENCES)
 
 
 def _run(host: Host, *command: object) -> None:
@@ -137,10 +145,10 @@ def drop_packets(hook: str, match: str) -> Inject:
 
 def _refuse_connections(host: Host, peer: Host) -> Heal:
     """Drop connection attempts to the peer port, and close the accepted connections."""
-    match = f"tcp dport {_PEER_PORT} tcp flags & (syn | ack) == syn"
+    match = f"tcp dport {PEER_PORT} tcp flags & (syn | ack) == syn"
     heal = drop_packets("input", match)(host, peer)
     # Needs CONFIG_INET_DIAG_DESTROY; without it, they stay open.
-    _run(host, "ss", "--kill", "--tcp", f"sport = :{_PEER_PORT}")
+    _run(host, "ss", "--kill", "--tcp", f"sport = :{PEER_PORT}")
     return heal
 
 
@@ -163,6 +171,40 @@ def _starve(host: Host, _: Host) -> Heal:
     return lambda: _run(host, "systemctl", "stop", "storm-load")
 
 
+def _partition(host: Host, peer: Host) -> Heal:
+    """Separate a host from the other nodes, but not from the clients."""
+    drop_packets("input", "ip saddr {peers}")(host, peer)
+    return drop_packets("output", "ip daddr {peers}")(host, peer)
+
+
+def _reboot(host: Host, _: Host) -> Heal:
+    boots = len(host.resets)
+    with contextlib.suppress(LabError):  # The shutdown may kill the command.
+        host.run("systemctl", "reboot")
+
+    def await_boot() -> None:
+        wait_until(
+            f"the reboot of {host.name}",
+            lambda: len(host.resets) > boots or host.pid is None,
+            timeout=_SHUTDOWN_TIMEOUT,
+            error=LabError,
+        )
+
+    return await_boot
+
+
+def _lose_share(host: Host, _: Host) -> Heal:
+    """Leave an empty directory in its place, as a failed mount does."""
+    _run(host, "mount", "-t", "tmpfs", "lost", SHARE)
+    return lambda: _run(host, "sh", "-c", f"umount --lazy {SHARE} || true")
+
+
+PAIR_FAULTS = {
+    "partition": Fault(_partition, Reach.ISOLATES),
+    "reboot": Fault(_reboot, Reach.SILENCES, is_instant=True),
+    "share-lost": Fault(_lose_share, Reach.NONE),
+}
+"""The faults that only `--pair` uses."""
 FAULTS = {
     "power-cut": Fault(_cut_power, Reach.ISOLATES),
     "cable-pulled": Fault(_pull_cable, Reach.ISOLATES),
@@ -176,6 +218,7 @@ FAULTS = {
     "packet-loss": Fault(
         drop_packets("input", "ip saddr {peers} numgen random mod 100 < 20"),
         Reach.SILENCES,
+        is_lossy=True,
     ),
     "daemon-killed": Fault(_kill("daemon"), Reach.SILENCES, is_instant=True),
     "daemon-frozen": Fault(_freeze("daemon"), Reach.ISOLATES),
@@ -193,4 +236,5 @@ FAULTS = {
     "app-killed": Fault(_kill("app"), Reach.NONE, is_instant=True, role="office"),
     "page-killed": Fault(_kill("page"), Reach.NONE, is_instant=True),
     "cpu-starved": Fault(_starve, Reach.NONE),
+    **PAIR_FAULTS,
 }

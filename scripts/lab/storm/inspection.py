@@ -54,7 +54,7 @@ def inspect(
         if found or has_faults:
             return found
         found += checks.check_processes(views, is_managed=is_managed)
-        for node in NODES:
+        for node in site.hosts:
             status = site.ask(node, "status")
             found += checks.check_nodes(status, state)
             if is_managed and node != REMOTE:

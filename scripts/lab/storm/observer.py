@@ -16,16 +16,25 @@ from pathlib import Path
 
 from scripts.lab.address_observer import list_addresses, socket_in
 from scripts.lab.rack import NETWORK, Host, Rack, cgroup2_root
-from scripts.lab.storm.sightings import HostView, Process, Response, held_twice
+from scripts.lab.storm.sightings import (
+    PROMOTED,
+    HostView,
+    Process,
+    Response,
+    held_twice,
+)
 from scripts.lab.storm.workload import DATABASES, HEADER, MANAGED_FILE, SERVICE
 
 PERIOD = 0.025
 REQUEST_TIMEOUT = 1.0
+PEER_PORT = 7447
+CONTACT_SECONDS = 5.0
+"""How long `on-doubt: start` may leave two holders once the nodes have contact."""
 _SECRETS = "/etc/clusterd/secrets"
 _CA = "/var/lib/clusterd/tls/ca.crt"
 _HELPERS = ("guard", "runner", "planner")
 _CGROUPS = cgroup2_root()
-_LISTEN = "0A"
+_ESTABLISHED, _LISTEN = "01", "0A"
 _ETH_P_ARP = 0x0806
 _ARP_REQUEST = struct.pack("!HHBBH", 1, 0x0800, 6, 4, 1)
 _LIFETIME_BOUND = 5.0
@@ -35,8 +44,12 @@ _LIFETIME_BOUND = 5.0
 class Observer:
     """Keeps looking for anything exclusive that is in two places at once."""
 
-    def __init__(self, rack: Rack) -> None:
+    def __init__(self, rack: Rack, *, allows_two_holders: bool = False) -> None:
+        """`allows_two_holders`: while the nodes have no contact; never two promoted."""
         self._rack = rack
+        self._allows_two_holders = allows_two_holders
+        self.separations: set[object] = set()
+        """The faults that can keep the nodes from hearing each other now."""
         self._duplicates: set[str] = set()
         self._sockets: dict[str, tuple[int, socket.socket]] = {}
         self._lock = threading.Lock()
@@ -88,13 +101,18 @@ class Observer:
 
     def _watch(self) -> None:
         frozen_at: dict[str, float] = {}
+        apart_at = float("-inf")
         while not self._ended.wait(PERIOD):
             first, now = self.view(in_full=False), time.monotonic()
             for name, view in first.items():
                 if any(e.program == "guard" and e.state == "T" for e in view.processes):
                     frozen_at[name] = now
+            if self.separations:
+                apart_at = now
             if not held_twice(first, first):
                 continue
+            if self._allows_two_holders and not self._are_connected():
+                apart_at = now
             # With a frozen guard, an address stays listed until its lifetime ends.
             # The packet filter must have silenced it.
             for host in self._rack.hosts:
@@ -102,7 +120,24 @@ class Observer:
                 if is_recent and (listed := first.get(host.name)):
                     answered = (e for e in listed.addresses if self._answers(host, e))
                     first[host.name] = replace(listed, addresses=frozenset(answered))
-            self._duplicates.update(held_twice(first, self.view(in_full=False)))
+            found = held_twice(first, self.view(in_full=False))
+            if self._allows_two_holders and now < apart_at + CONTACT_SECONDS:
+                found = [each for each in found if PROMOTED in each]
+            self._duplicates.update(found)
+
+    def _are_connected(self) -> bool:
+        """Tell whether every host has a TCP connection between daemons."""
+        port = f":{PEER_PORT:04X}"
+        try:
+            return all(
+                any(
+                    state == _ESTABLISHED and port in local + remote
+                    for local, remote, state in _tcp_sockets(host.pid)
+                )
+                for host in self._rack.hosts
+            )
+        except (FileNotFoundError, ProcessLookupError):
+            return False
 
     def _answers(self, host: Host, address: str) -> bool:
         """Tell whether a host answers an ARP request for an address."""
@@ -215,10 +250,18 @@ def _read_files(root: Path, directory: str) -> dict[str, str]:
     return found
 
 
+def _tcp_sockets(
+    pid: int | None, tables: tuple[str, ...] = ("tcp", "tcp6")
+) -> Iterator[list[str]]:
+    """Yield the local address, remote address and state of a host's TCP sockets."""
+    for table in tables:
+        for line in Path(f"/proc/{pid}/net/{table}").read_text().splitlines()[1:]:
+            yield line.split()[1:4]
+
+
 def _listeners(pid: int, own_address: str) -> Iterator[str]:
     """List the TCP listeners that are bound to a virtual address."""
-    for line in Path(f"/proc/{pid}/net/tcp").read_text().splitlines()[1:]:
-        _, local, _, state, *_ = line.split()
+    for local, _, state in _tcp_sockets(pid, ("tcp",)):
         number, port = (int(each, 16) for each in local.split(":"))
         address = socket.inet_ntoa(struct.pack("=L", number))
         if state == _LISTEN and address.startswith(NETWORK) and address != own_address:

@@ -83,10 +83,7 @@ class RoundRunner:
         yield
         history = site.read("history", since_wall=began, limit=1000)["entries"]
         lost = [each["node"] for each in history if each["kind"] == "node-lost"]
-        silenced = silenced_nodes(plan.injections)
-        if plan.command in SCENARIOS and plan.node in site.fenced:
-            silenced.add(plan.node)  # A failed stop is a reason for fencing.
-        if found := checks.check_losses(lost, site.fenced, silenced):
+        if found := self.check_losses(plan, lost):
             raise ViolationError(*found)
         if site.read("status")["failures"]:
             # The round has passed. Its fail counts must not affect the next one.
@@ -98,6 +95,13 @@ class RoundRunner:
             lambda: check_verdicts(site, plan.client),
             timeout=self.timeout,
         )
+
+    def check_losses(self, plan: Plan, lost: Sequence[str]) -> list[str]:
+        """Check that the faults explain every node that was lost or fenced."""
+        silenced = silenced_nodes(plan.injections)
+        if plan.command in SCENARIOS and plan.node in self.site.fenced:
+            silenced.add(plan.node)  # A failed stop is a reason for fencing.
+        return checks.check_losses(lost, self.site.fenced, silenced)
 
     def run_step(
         self, step: Step, client: str, faults: Sequence[Injection] = ()
@@ -121,7 +125,10 @@ class RoundRunner:
             )
             if is_acknowledged:
                 found += checks.check_effects(step, views, now, state)
-                if step.moves and not _may_undo_move(faults, step.moves[1]):
+                is_pair_hit = site.pair and silenced_nodes(faults)
+                if step.moves and not (
+                    is_pair_hit or _may_undo_move(faults, step.moves[1])
+                ):
                     found += checks.check_move(*step.moves, state, site.observer.view())
             return found
 
@@ -280,7 +287,7 @@ class _RunningCommand:
     def start(self) -> None:
         if self._site.hosts[self.client].pid is None:
             hosts = self._site.hosts
-            self.client = next(each for each in VOTERS if hosts[each].pid is not None)
+            self.client = next(name for name, each in hosts.items() if each.is_up)
         line = f"{self.step.line} --yes"
         self._log(f"{self.client}: clusterctl {line}")
         self._process = self._site.start_command(self.client, line, self.step.text)

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from scripts.lab.storm.commands import COMMANDS
-from scripts.lab.storm.faults import FAULTS, Reach
+from scripts.lab.storm.faults import FAULTS, PAIR_FAULTS, Reach
 from scripts.lab.storm.workload import NODES, VOTERS
 
 ROLES = ("coordinator", "office", "web", "dbs")
@@ -38,7 +38,7 @@ FIRST_SCENARIO_ROUND, SCENARIO_PERIOD = 5, 3
 def default_faults(has_postgres: bool) -> tuple[str, ...]:  # noqa: FBT001
     """Return the faults and scenarios that a storm can use."""
     possible = (k for k, v in SCENARIOS.items() if has_postgres or v.subject != "pg")
-    return (*FAULTS, *possible)
+    return (*(each for each in FAULTS if each not in PAIR_FAULTS), *possible)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,21 +94,24 @@ def draw(
     placement: Placement,
     commands: Sequence[str],
     faults: Sequence[str],
+    *,
+    nodes: Sequence[str] = NODES,
 ) -> Plan:
     """Return a round. The placement decides only which nodes have the drawn roles."""
     rng = random.Random(f"{seed}/{number}")  # noqa: S311
+    voters = [each for each in nodes if each in VOTERS]
 
-    def pick(nodes: Sequence[str]) -> str:
-        return nodes[int(rng.random() * len(nodes))]
+    def pick(among: Sequence[str]) -> str:
+        return among[int(rng.random() * len(among))]
 
     def node_of(role: str) -> str:
-        return placement.get(role, pick(NODES if role == "any" else VOTERS))
+        return placement.get(role, pick(nodes if role == "any" else voters))
 
     scenario = _scenario_of(number, faults)
     command = scenario or rng.choice(commands)
     node = node_of((SCENARIOS[command] if scenario else COMMANDS[command]).subject)
-    other = pick([each for each in VOTERS if each != node])
-    client, position = pick(VOTERS), rng.random()
+    other = pick([each for each in voters if each != node])
+    client, position = pick(voters), rng.random()
     plan = Plan(
         command=command, node=node, other=other, client=client, position=position
     )
@@ -131,7 +134,7 @@ def draw(
         fault = FAULTS[name]
         targets = (node, node, node, other, node_of("coordinator"), node_of("any"))
         target = node_of(fault.role) if fault.role else rng.choice(targets)
-        spare = pick([e for e in VOTERS if e not in (i.node for i in injections)])
+        spare = pick([e for e in voters if e not in (i.node for i in injections)])
         if any(each.node == target for each in injections):
             target = spare
         delay = -1.0 if rng.random() < 0.25 else 2.0 * rng.random() ** 2
@@ -141,7 +144,7 @@ def draw(
             Injection(
                 fault=name,
                 node=target,
-                peer=pick([each for each in VOTERS if each != target]),
+                peer=pick([each for each in voters if each != target]),
                 delay=delay,
                 duration=None if lasts else duration,
             )

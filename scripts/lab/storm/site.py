@@ -27,7 +27,7 @@ from scripts.lab.storm import postgres, workload
 from scripts.lab.storm.commands import INPUT
 from scripts.lab.storm.observer import Observer
 from scripts.lab.storm.verdicts import OutageWatch
-from scripts.lab.storm.workload import NODES, REMOTE, VOTERS, Tree
+from scripts.lab.storm.workload import NODES, PAIR, REMOTE, VOTERS, Tree
 
 _SOCKET = "/run/clusterd/api.sock"
 DASHBOARD_NODE = VOTERS[0]
@@ -42,9 +42,12 @@ _COMMAND_TIMEOUT = 120.0
 
 
 class Site:
-    """Three voters and a remote member, with their observer and power switch."""
+    """Three voters and a remote member, or a pair, with observer and power switch."""
 
-    def __init__(self, rack: Rack, observer: Observer) -> None:
+    def __init__(self, rack: Rack, observer: Observer, pair: str = "") -> None:
+        self.pair = pair
+        """One of `workload.PAIR_KINDS`; empty for four nodes."""
+        self.voters = PAIR if pair else VOTERS
         self.rack = rack
         self.observer = observer
         self.hosts = {each.name: each for each in rack.hosts}
@@ -102,7 +105,7 @@ class Site:
     def request(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
         """Send an API request to the first healthy voter that answers."""
         refusal = ApiError(Fault(code="E-UNREACHABLE", text="no voter is healthy"))
-        for node in VOTERS:
+        for node in self.voters:
             try:
                 if node not in self.impaired:
                     return self.ask(node, method, **(args or {}))
@@ -131,6 +134,11 @@ class Site:
         finally:
             client.close()
 
+    @property
+    def last_committed(self) -> Tree:
+        """What `committed` has read last, for times without quorum."""
+        return self._committed[1]
+
     def committed(self) -> Tree:
         """Return what administrators have set, in the form of `Step.changes`."""
         status = self.read("status")
@@ -139,6 +147,7 @@ class Site:
             self._committed = (status["index"], self._read_committed(status))
         return {
             **self._committed[1],
+            "nodes": tuple(self.hosts),
             "secrets": self.secrets,
             "is_rotating": self.is_rotating,
         }
@@ -217,10 +226,10 @@ class Site:
     def form(self, *, timing: str, has_fencing: bool) -> None:
         """Create the cluster and apply the first configuration."""
         form_on_rack(
-            [self.hosts[each] for each in VOTERS],
+            [self.hosts[each] for each in self.voters],
             "--cluster=storm",
             *([f"--timing={timing}"] if timing else []),
-            remotes=[self.hosts[REMOTE]],
+            remotes=[] if self.pair else [self.hosts[REMOTE]],
         )
         self.hosts[DASHBOARD_NODE].run("systemctl", "enable", "--now", "clusterd-web")
         self.ctl("user create observer --role read")
@@ -228,17 +237,22 @@ class Site:
         self._web_token = json.loads(token)["token"]
         self.ctl(f"secret set {workload.SECRET}", _FIRST_SECRET)
         config = workload.first_configuration()
+        if self.pair:
+            config = workload.pair_configuration(self.pair)
+            (self.rack.shared / Path(workload.SHARE).name).mkdir()
         if self.postgres:
             self.postgres.start()
             postgres.add_to(config)
         if has_fencing:
-            config["cluster"]["properties"] = {"fencing-action": "off"}
+            config["cluster"].setdefault("properties", {})["fencing-action"] = "off"
             config["resources"]["power"] = {
                 "agent": "fence:fence_lab",
                 "params": {
                     "switch": "/lab/power",
                     "feed": "mains",
-                    "pcmk_host_list": " ".join(NODES),
+                    "pcmk_host_list": " ".join(self.hosts),
+                    # Without it, two nodes of equal priority switch each other off.
+                    **({"pcmk_delay_base": "n1:3s"} if self.pair else {}),
                 },
             }
         self.ctl(f"config apply {INPUT} --yes", yaml.safe_dump(config, sort_keys=False))
@@ -269,18 +283,19 @@ def running_site(
     timing: str,
     has_fencing: bool,
     has_postgres: bool,
+    pair: str = "",
 ) -> Iterator[Site]:
     """Provide a new cluster. Afterwards `directory` has the journals of its hosts."""
     with contextlib.ExitStack() as stack:
-        rack = stack.enter_context(Rack(directory, hosts=len(NODES)))
-        observer = Observer(rack)
+        rack = stack.enter_context(Rack(directory, hosts=len(PAIR if pair else NODES)))
+        observer = Observer(rack, allows_two_holders=pair == "available")
         stack.callback(observer.stop)
-        site = Site(rack, observer)
+        site = Site(rack, observer, pair)
         if has_postgres:
             site.postgres = postgres.Postgres(rack)
             stack.callback(site.postgres.stop)
         server = power_switch.FenceServer(rack.shared / "power", site.switch_power)
         stack.callback(server.stop)
         site.install(package)
-        site.form(timing=timing, has_fencing=has_fencing)
+        site.form(timing=timing, has_fencing=has_fencing or pair == "fence")
         yield site

@@ -12,6 +12,10 @@ Tree = dict[str, Any]
 VOTERS = ("n1", "n2", "n3")
 REMOTE = "n4"
 NODES = (*VOTERS, REMOTE)
+PAIR = VOTERS[:2]
+PAIR_KINDS = ("bare", "fence", "storage", "available")
+SHARE = "/lab/share"
+"""The directory of a pair's tie-breaker."""
 
 SERVICE = "/usr/bin/python3 -IS /usr/local/lib/storm-service.py"
 APP_PORT, PAGE_PORT = 8090, 8080
@@ -103,6 +107,22 @@ def first_configuration() -> Tree:
             "web": {"address": f"{NETWORK}.40", "listeners": {"http": listener}}
         },
     }
+
+
+def pair_configuration(kind: str) -> Tree:
+    """Return the configuration for one of `PAIR_KINDS`, without a fence device."""
+    changes: dict[str, dict[str, object]] = {
+        "bare": {"cluster/properties/fencing": False},
+        "fence": {"cluster/properties/priority-fencing-delay": "6s"},
+        "storage": {"cluster/properties/tiebreaker": SHARE},
+        "available": {
+            "cluster/properties/fencing": False,
+            "defaults/on-doubt": "start",
+            "clones/dbs/meta/on-doubt": "stop",
+        },
+    }
+    without_remote = {"nodes": None, "constraints": None}
+    return with_changes(first_configuration(), {**without_remote, **changes[kind]})
 
 
 def value_at(tree: Tree, path: str) -> Any:

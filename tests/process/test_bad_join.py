@@ -3,6 +3,7 @@
 Each failure must be explained and leave the joining node clean, ready to retry.
 """
 
+import signal
 import time
 from collections.abc import Iterator
 
@@ -155,7 +156,7 @@ def test_join_without_quorum_is_refused_and_never_commits(
 ) -> None:
     first, second, third = trio
     token = first.token()
-    assert first.stop() == 0
+    first.stop(signal.SIGKILL)  # After a clean stop, its peer would keep quorum.
     second.wait("no quorum", lambda: not second.status()["quorum"]["has"])
 
     done = third.join(token)

@@ -44,7 +44,11 @@ def _force(cluster: Cluster, node: Host, *words: str) -> None:
     cluster.wait(" ".join(words), is_accepted, TIMEOUT)
 
 
-@pytest.mark.parametrize("recovers", [False, True], ids=["confirm-off", "recover"])
+@pytest.mark.parametrize(
+    "recovers",
+    [False, pytest.param(True, marks=pytest.mark.long)],
+    ids=["confirm-off", "recover"],
+)
 def test_split_brain_is_reported_and_ends_when_one_side_leaves(recovers) -> None:
     with lab(2) as built:
         cluster, (kept, other) = Cluster(built), built.nodes

@@ -106,6 +106,11 @@ class Isolation:
         names = scope_names(self._real().state.configuration)
         return history_name(operation.instance) in names
 
+    def is_idle(self, state: Replicated) -> bool:
+        """Tell whether `update` has nothing to do, as in most clusters."""
+        is_settled = self._is_reported and self.state is None and not state.status.holds
+        return is_settled and not isolation_scope(state.configuration)
+
     def update(self, *, has_quorum: bool) -> list[Effect]:
         """Begin or end the isolation. `has_quorum`: a leader's log has been applied."""
         context = self._real()

@@ -657,10 +657,13 @@ class NodeMachine:
                 effects.extend(self._sweep_remotes())
         elif not self._driver.leader or self._takeover.is_active:
             effects.extend(self._run_two_node_takeover())
-        due = self._pair.tick(
-            self._context(), is_coordinator=self._coordinator.is_in_charge
-        )
-        effects.extend([*self._route_pair_effects(due), *self._take_over_by_claim()])
+        self._pair.silence.note_running(self._now)
+        if self._pair.is_needed:
+            is_in_charge = self._coordinator.is_in_charge
+            due = self._pair.tick(self._context(), is_coordinator=is_in_charge)
+            effects.extend(
+                [*self._route_pair_effects(due), *self._take_over_by_claim()]
+            )
         effects.extend(self._update_isolation())
         for stable in self._dampening.pop_due(self._now):
             if not self._isolation.take_attributes(stable):
@@ -668,7 +671,7 @@ class NodeMachine:
         return effects
 
     def _update_isolation(self) -> list[Effect]:
-        if self.state.index < self._replay_to:
+        if self.state.index < self._replay_to or self._isolation.is_idle(self.state):
             return []
         is_current = self._catch_up.is_done(self._driver.term, self.state.index)
         has_leader = self._live_leader(self._now) is not None

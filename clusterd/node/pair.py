@@ -101,9 +101,20 @@ class Pair:
 
     # Timers.
 
+    @property
+    def is_needed(self) -> bool:
+        """Whether `tick` may have anything to do."""
+        state = self._log.state
+        return (
+            len(state.full_members) <= 2
+            or state.configuration.properties.tiebreaker is not None
+            or state.tiebreaker is not None
+            or self._tiebreaker.report is not None
+            or any(each.is_vote_suspended for each in state.full_members)
+        )
+
     def tick(self, context: Context, *, is_coordinator: bool) -> Iterator[PairOutput]:
         """Yield what is due for the tie-breaker and for this node's vote."""
-        self.silence.note_running(context.now)
         yield from self._tiebreaker.maintain(context, is_coordinator=is_coordinator)
         self._membership.tiebreaker = self._tiebreaker.report
         if (partner := partner_of(context.state, self._name)) is not None:

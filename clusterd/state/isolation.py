@@ -18,7 +18,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import names_within
 from clusterd.model.status import Hold, HoldKind, NodeHistory, Status
-from clusterd.state.activity import reset_for_probe
+from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import Admit, ReportIsolation, SetHold
 from clusterd.state.history import accept, entry
 from clusterd.state.membership import admit
@@ -124,6 +124,9 @@ def report_isolation(
     member = state.member(node)
     if member is not None and member.state is MemberState.ONLINE:
         names = scope_names(state.configuration)
+        if not command.seconds:
+            # Monitors check what is running. Unprobed, it would change the placement.
+            names = frozenset(e for e in names if not is_active(status.of(node, e)))
         histories = {
             history_name(each.instance): each
             for each in status.histories_on(node)

@@ -442,8 +442,8 @@ def _cause(
                 failed_on = failed_on or f"it failed on {each.node}"
     failures = describe_failures(_failures_of(resource, failed))
     recorded = failures or failed_on
-    if hosts := _offline_hosts(resource, state):
-        absent = f"{abbreviate(hosts)} {'is' if len(hosts) == 1 else 'are'} offline"
+    if away := _offline_hosts(resource, state):
+        absent = f"{abbreviate(away)} {'is' if len(away) == 1 else 'are'} offline"
         if recorded:
             return "resource-not-running", f"{absent}; {recorded}"
         return "resource-hosts-offline", absent
@@ -451,6 +451,11 @@ def _cause(
         return "resource-failed" if failures else "resource-not-running", recorded
     if not any(m.state is MemberState.ONLINE for m in state.members):
         return "resource-not-running", "no node is online"
+    bans = Bans(resource, state)
+    hosts = (e for e in hosts_of(state, resource.name) if e.state is MemberState.ONLINE)
+    if not isinstance(resource, Clone) and all(bans.covers(e.name) for e in hosts):
+        text = "a required check, a constraint or a ban excludes every online node"
+        return "resource-not-running", text
     text = "a group member is not running" if isinstance(resource, Group) else ""
     return "resource-not-running", text
 

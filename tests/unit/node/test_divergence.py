@@ -27,8 +27,6 @@ CHANGE = Configure(text="", configuration=one_vip(), wall=WALL)
 def _partition(world: World) -> None:
     world.split = True
     world.run(3.0)
-    for name in PAIR:  # The fake guard does not see a lease expire.
-        world.computers[name].active.clear()
 
 
 def _confirm(world: World, name: NodeName) -> None:

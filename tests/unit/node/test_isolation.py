@@ -76,7 +76,9 @@ def test_survivor_starts_the_group_and_commits_nothing(holder):
 
 @EITHER
 def test_loss_of_the_idle_node_changes_nothing_on_the_holder(holder):
-    world = pair(SITE % holder)
+    dependent = "  colocation: [{resource: db, with: site}]\n"
+    text = (SITE % holder).replace("site}]", "site}, {first: site, then: db}]")
+    world = pair(text.replace("db, prefers: n1", f"db, prefers: {holder}") + dependent)
     forget_calls(world)
     power_off(world, other(holder))
     world.run(30.0)
@@ -194,3 +196,12 @@ def test_isolated_daemon_that_exits_stops_the_resources():
     assert not world.holders()
     world.start(N1)
     world.until(lambda: world.holders() == [N1], 11.0)
+
+
+def test_daemon_restart_leaves_the_history_of_what_is_running():
+    world = pair(SITE % N2)
+    before = world.state(N1).status.of(N2, "vip").last
+    world.kill(N2)
+    world.start(N2)
+    world.run(5.0)
+    assert world.state(N1).status.of(N2, "vip").last == before

@@ -8,7 +8,7 @@ import pytest
 from clusterd.model.agent import AgentName
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import MemberState
-from clusterd.model.resource import Primitive, Release
+from clusterd.model.resource import Meta, OnDoubt, Primitive, Release
 from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.timing import FAST, FROZEN_MAX, PROFILES
 from clusterd.state.formats import FORMAT_3
@@ -72,13 +72,14 @@ class FreezingGuards:
                     world._queue.append((name, report))
 
 
-def _freezing(release=Release.KERNEL, world=None):
+def _freezing(release=Release.KERNEL, world=None, on_doubt=None):
     world = world or three_with_vip()
     for computer in world.computers.values():
         computer.evidence = release
     world.configure(N1, replace(one_vip(), resources=()))
     world.settle()
-    world.configure(N1, one_vip(release))
+    defaults = Meta(on_doubt=on_doubt)
+    world.configure(N1, replace(one_vip(release), resource_defaults=defaults))
     world.settle()
     return world, FreezingGuards(world)
 
@@ -129,11 +130,11 @@ def test_freeze_is_not_written_to_a_log_that_older_releases_read():
 
 
 def test_two_voters_without_a_fence_device_resume_after_a_long_gap():
-    world, guards = _freezing(world=_two(with_switch=False))
+    world, guards = _freezing(world=_two(with_switch=False), on_doubt=OnDoubt.STOP)
     holders, before = world.holders(), _sessions(world)
 
     _gap(world, [N1], 20.0)
-    assert guards.frozen == {N1, N2}
+    assert guards.frozen == set(holders)
     world.run(5.0)
 
     assert (guards.frozen, _sessions(world)) == (set(), before)
@@ -143,7 +144,7 @@ def test_two_voters_without_a_fence_device_resume_after_a_long_gap():
 
 def test_frozen_voter_of_two_does_not_resume_after_a_takeover():
     """The operator wrongly confirms that it is off."""
-    world, guards = _freezing(world=_two(with_switch=False))
+    world, guards = _freezing(world=_two(with_switch=False), on_doubt=OnDoubt.STOP)
     (holder,) = world.holders()
     survivor, leases = _other(holder), world.computers[holder].leases
     world.split = True

@@ -233,4 +233,6 @@ def test_stopped_resource_names_what_blocks_it(constraint: str, cause: str) -> N
         *(Hold(kind=HoldKind.BAN, resource=each, node=N1) for each in (APP, "vip")),
     )
 
-    assert dict(_problems(backend))["vip stopped"] == cause
+    banned = "a required check, a constraint or a ban excludes every online node"
+    expected = f"{cause}; {banned}" if cause else banned
+    assert dict(_problems(backend))["vip stopped"] == expected

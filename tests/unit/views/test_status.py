@@ -17,7 +17,7 @@ from clusterd.model.status import (
     history_key,
 )
 from clusterd.state.command import Release
-from clusterd.state.local_view import LocalView
+from clusterd.state.local_view import LocalView, TakeoverView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence, presence
 from clusterd.views.status import history_since, status_document
@@ -209,7 +209,9 @@ def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
     backend = FakeBackend.with_nodes("n1", "n2", text=text)
     backend.has_quorum = False
 
-    lost, kept = status_document(backend.state(), backend.live(), NOW)["problems"]
+    live = replace(backend.live(), takeover=TakeoverView(partner="n2"))
+
+    lost, kept = status_document(backend.state(), live, NOW)["problems"]
 
     assert lost["next"] == (
         "start or reconnect n2;"

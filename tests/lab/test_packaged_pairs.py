@@ -1,0 +1,226 @@
+"""Each kind of pair under systemd: reboots, power cuts and a partition.
+
+With `-s`, the tests print what the clients have seen.
+"""
+
+import json
+import shutil
+import time
+from pathlib import Path
+
+import pytest
+
+from scripts.lab.storm.faults import FAULTS
+from tests.lab.debian import can_install_packages, clusterd_package
+from tests.lab.packaged_pair import packaged_pair
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.long,
+    pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
+]
+
+PAST_THE_LEASE = 8.0
+NO_FENCING = {"cluster": {"properties": {"fencing": False}}}
+
+
+@pytest.fixture(scope="module")
+def package(tmp_path_factory):
+    return clusterd_package(tmp_path_factory.mktemp("package"))
+
+
+class AnyPair:
+    """A subclass has one cluster, with the settings that its `configure` returns."""
+
+    has_witness = False
+
+    @pytest.fixture(scope="class")
+    @classmethod
+    def shared(cls, package, tmp_path_factory):
+        directory = tmp_path_factory.mktemp(cls.__name__)
+        with packaged_pair(
+            directory, package, cls.configure, has_witness=cls.has_witness
+        ) as made:
+            yield made
+
+    @pytest.fixture
+    def pair(self, shared):
+        yield shared
+        assert shared.site.observer.duplicates() == []
+
+    def test_reboot_of_either_node_loses_no_request_and_fences_none(self, pair):
+        holder, idle = pair.restore()
+        for role, node in (("idle node", idle), ("holder", holder)):
+            with pair.lossless(f"reboot of the {role}"):
+                pair.reboot(node)
+                pair.restore()
+        assert pair.holders() == [idle]
+
+    def test_power_cut_of_the_idle_node_loses_no_request(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("power cut of the idle node", may_fence=[idle.name]):
+            idle.power_off()
+            time.sleep(PAST_THE_LEASE)
+            assert pair.restore() == (holder, idle)
+
+
+class PairWithFailover(AnyPair):
+    def test_power_cut_of_the_holder_fails_over(self, pair):
+        holder, idle = pair.restore()
+        with pair.measured("power cut of the holder"):
+            holder.power_off()
+        assert pair.holders() == [idle]
+        with pair.lossless("return of the former holder"):
+            pair.restore()
+
+
+class TestWitness(PairWithFailover):
+    has_witness = True
+
+    @staticmethod
+    def configure(_):
+        return {}
+
+
+class TestFenceDevice(PairWithFailover):
+    @staticmethod
+    def configure(_):
+        """One device for each node, which must not run there, as with IPMI."""
+        switch = {"switch": "/lab/power", "feed": "mains"}
+        return {
+            "cluster": {"properties": {"fencing-action": "off"}},
+            "resources": {
+                f"power-{node}": {
+                    "agent": "fence:fence_lab",
+                    "params": {**switch, "pcmk_host_list": node},
+                }
+                for node in ("n1", "n2")
+            },
+            "constraints": {
+                "location": [
+                    {"resource": f"power-{node}", "avoids": node, "score": "mandatory"}
+                    for node in ("n1", "n2")
+                ]
+            },
+        }
+
+    def test_standby_needs_no_override_and_a_stopped_daemon_is_not_fenced(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("standby and stop of the idle node"):
+            pair.site.ctl(f"standby {idle.name} --yes --wait", node=holder.name)
+            assert pair.status(holder)["health"] != "FAILED"
+            idle.run("systemctl", "stop", "clusterd-drain", "clusterd")
+            time.sleep(PAST_THE_LEASE)
+            status = pair.status(holder)
+            assert status["quorum"]["has"]
+            assert status["health"] != "FAILED"
+            idle.run("systemctl", "start", "clusterd", "clusterd-drain")
+            pair.site.ctl(f"online {idle.name} --yes", node=holder.name)
+            pair.restore()
+
+    def test_survivor_shows_failed_fencing_and_accepts_node_fence(self, pair):
+        holder, idle = pair.restore()
+
+        def ctl(line):
+            return pair.site.ctl(line, node=idle.name, may_fail=True)
+
+        pair.can_fence = False
+        try:
+            with pair.power.lock:
+                holder.power_off()
+                pair.wait("the attempt", lambda: pair.status(idle).get("waits"))
+                assert f"the fencing of {holder.name}" in ctl("status")
+            pair.wait("the error", lambda: "fencing-failed" in pair.problems(idle))
+            assert f"{holder.name} could not be fenced" in ctl("status")
+            assert "every node can be fenced" not in ctl("fencing status")
+            assert "failed" in ctl("fencing history")
+            assert pair.holders() == []
+        finally:
+            pair.can_fence = True
+
+        pair.site.ctl(f"node fence {holder.name} --yes", node=idle.name)
+
+        pair.await_service()
+
+
+class TestShare(PairWithFailover):
+    @staticmethod
+    def configure(rack):
+        (rack.shared / "share").mkdir()
+        return {"cluster": {"properties": {"tiebreaker": "/lab/share"}}}
+
+
+@pytest.mark.skipif(not shutil.which("sanlock", path="/usr/sbin"), reason="no sanlock")
+class TestSharedDisk(PairWithFailover):
+    @staticmethod
+    def configure(rack):
+        device = rack.add_loop_device()
+        Path(device).write_bytes(bytes(8 << 20))  # The agent wants a blank one.
+        return {"cluster": {"properties": {"tiebreaker": device}}}
+
+    def test_holder_wins_a_partition_and_loses_no_request(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("partition"):
+            heal = FAULTS["partition"].inject(idle, holder)
+            time.sleep(PAST_THE_LEASE)
+            pair.wait("the takeover", lambda: pair.status(holder)["quorum"]["has"])
+            assert not pair.status(idle)["quorum"]["has"]
+            heal()
+            assert pair.restore() == (holder, idle)
+
+
+class TestAvailable(PairWithFailover):
+    @staticmethod
+    def configure(_):
+        return {"defaults": {"on-doubt": "start"}}
+
+    def test_node_that_boots_alone_serves(self, pair):
+        holder, idle = pair.restore()
+        with pair.measured("power cut of both, and the boot of one"):
+            holder.power_off()
+            idle.power_off()
+            idle.power_on()
+        assert "isolated" in pair.problems(idle)
+        with pair.lossless("boot of the other"):
+            assert pair.restore() == (idle, holder)
+
+
+class TestBare(AnyPair):
+    @staticmethod
+    def configure(_):
+        return NO_FENCING
+
+    def test_survivor_of_the_holder_waits_for_confirm_off(self, pair):
+        holder, idle = pair.restore()
+        holder.power_off()
+        time.sleep(PAST_THE_LEASE)
+        assert pair.holders() == []
+        line = f"node confirm-off {holder.name}"
+        assert line in json.dumps(pair.status(idle)["problems"])
+
+        pair.site.ctl(f"{line} --yes", node=idle.name)
+
+        pair.await_service()
+
+    def test_node_that_boots_alone_waits_for_its_peer(self, pair):
+        holder, idle = pair.restore()
+        idle.power_off()
+        holder.power_off()
+
+        holder.power_on()
+        pair.wait("the daemon", lambda: pair.status(holder))
+        time.sleep(PAST_THE_LEASE)
+
+        assert pair.holders() == []
+        assert "confirm-off" not in json.dumps(pair.status(holder)["problems"])
+        pair.restore()
+
+    def test_node_that_was_the_only_voter_boots_alone_and_serves(self, pair):
+        holder, idle = pair.restore()
+        idle.run("systemctl", "stop", "clusterd-drain", "clusterd")
+        idle.power_off()
+        holder.power_off()
+
+        holder.power_on()
+
+        pair.await_service()

@@ -32,6 +32,12 @@ def started_without_quorum(configuration: Configuration) -> frozenset[ResourceNa
     )
 
 
+def starts_all_without_quorum(configuration: Configuration) -> bool:
+    """Tell whether there are single-instance primitives, and all have that setting."""
+    exclusive = {name for name, e in lease_loss_policies(configuration).items() if e}
+    return bool(exclusive) and exclusive == started_without_quorum(configuration)
+
+
 @IdentityCache
 def isolation_scope(configuration: Configuration) -> tuple[Resource, ...]:
     """Return the top-level resources that an isolated node manages; usually none."""

@@ -20,6 +20,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
+from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -231,7 +232,7 @@ class TwoNodeTakeover:
                     wall=context.wall,
                 )
             )
-        elif not self._has_warned:
+        elif not self._has_warned and not starts_all_without_quorum(configuration):
             self._has_warned = True
             text = (
                 f"{partner} is lost and no device can fence it;"

@@ -2,9 +2,8 @@
 
 from collections.abc import Iterator
 
-from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.fencing import FencingState
-from clusterd.model.isolation import started_without_quorum
+from clusterd.model.isolation import started_without_quorum, starts_all_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.state.documents import ProblemDocument, WaitDocument
 from clusterd.state.held_resources import held_resources
@@ -20,15 +19,13 @@ TIEBREAKER_UNUSED = "`tiebreaker` has no effect: it is only for two nodes"
 def lacks_takeover(state: Replicated) -> bool:
     """Tell whether resources depend on two voters, of which neither can take over."""
     configuration = state.configuration
-    exclusive = {name for name, e in lease_loss_policies(configuration).items() if e}
-    marked = started_without_quorum(configuration)
     return (
         len(voting(state.full_members)) == 2
         and len(state.hosts) > 1
         and bool(configuration.resources)
         and not configuration.has_fencing
         and not (configuration.properties.tiebreaker and is_pair(state))
-        and not (marked and marked == exclusive)
+        and not starts_all_without_quorum(configuration)
     )
 
 

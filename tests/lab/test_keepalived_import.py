@@ -96,6 +96,17 @@ class Site:
 
     start = start_keepalived
 
+    def probe_from_backup(self):
+        """Return whether each address answers n2, and its virtual MAC address."""
+        found = []
+        for ip in (each.partition("/")[0] for each in self._addresses):
+            script = (
+                f"ip neigh flush to {ip}; (: </dev/tcp/{ip}/9) 2>&1; ip neigh show {ip}"
+            )
+            output = self.lab.nodes[1].run(["bash", "-c", script]).stdout
+            found.append(("refused" in output, re.findall(r"00:00:5e:\S+", output)))
+        return found
+
     def look(self):
         """Return the addresses, virtual MAC, routes and role of each holder."""
         found = {}
@@ -229,3 +240,8 @@ def test_address_ends_where_keepalived_puts_it_or_the_report_says_why(file):
             _await_stable(imported, expected, name)
             holders = f"keepalived {[*theirs]}, clusterd {[*expected]}"
             print(f"MEASURED {file.stem}: {name}: {holders}")  # noqa: T201  # The result.
+
+        answers = imported.probe_from_backup()
+        assert answers == reference.probe_from_backup()
+        assert all(is_answered for is_answered, _ in answers)
+        assert any(macs for _, macs in answers) == ("use_vmac" in texts[0])

@@ -93,9 +93,10 @@ class PendingOperations:
         """Tell whether `action` need not wait for a clone instance on another node.
 
         It need not if an instance on its own node is already running, and promoted if
-        that is required. There are two exceptions. A promotion waits for a demotion.
+        that is required. There are three exceptions. A promotion waits for a demotion.
         Instances of a clone with notifications change in turn, because a starting
-        instance would miss a notification.
+        instance would miss a notification. A stop that is ordered after the clone's
+        start waits for all instances, whose attributes may make it unnecessary.
         """
         if change.leaf is None or not change.leaf.in_clone:
             return False
@@ -108,6 +109,8 @@ class PendingOperations:
                 return True  # A monitor concerns only its own instance.
             if clone.notify:
                 return False
+        elif (change.task, action.task) == ("start", "stop"):
+            return False
         return change.task != "demote" and any(
             action.node in leaf.active
             and (change.task != "promote" or leaf.role is Role.PROMOTED)

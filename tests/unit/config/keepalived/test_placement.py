@@ -214,3 +214,21 @@ def test_adopted_address_is_not_stopped_before_the_checks_have_results(holder, w
     assert {*map(tuple, map(cluster.places, _moving(found.configuration)))} == {
         (holder,)
     }
+
+
+@pytest.mark.parametrize("shape", ["address", "group"])
+def test_holder_keeps_the_address_while_a_returning_node_starts_its_check(shape):
+    found = imported(*(each.text(shape) for each in _same((150, 100), (0, False))))
+    cluster = _cluster(found, ["n2"]).settle()
+    cluster.members["n1"] = MemberState.ONLINE
+    while probes := [e for e in cluster.plan().actions if e.kind is ActionKind.PROBE]:
+        cluster.do(probes[0])
+    starts = [e for e in cluster.plan().actions if e.kind is ActionKind.START]
+    slow = next(each.operation for each in starts if each.instance.startswith("c0:"))
+
+    cluster.begin(slow)
+    cluster.settle()
+    _publish(cluster, {("n1", "c0"): False})
+    cluster.finish(slow)
+
+    assert [each for each in cluster.settle().executed if each.startswith("stop")] == []

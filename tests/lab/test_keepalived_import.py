@@ -137,9 +137,10 @@ class ImportedSite(Site):
             self.cluster.ctl(built.nodes[0], "wait", each.name, "--for=online")
 
     def _enrol(self, node, *words):
-        """Run `clusterctl`, so that the cluster uses the first link only."""
-        address = [] if "token" in words else [f"--address={node.address}"]
-        return self.cluster.ctl(node, *words, *address).stdout
+        """Run `clusterctl`; the cluster gets all links, as the report advises."""
+        links = () if "token" in words else (node.address, node.second_address)
+        options = (f"--address={each}" for each in links if each)
+        return self.cluster.ctl(node, *words, *options).stdout
 
     def take_over(self):
         """Return the report of the import."""
@@ -227,6 +228,7 @@ def test_address_ends_where_keepalived_puts_it_or_the_report_says_why(file):
             for each in site.lab.nodes[1:]:
                 site.start_keepalived(each)
         report = imported.take_over()
+        assert ("a second link" in report) == shape["has_two_links"]
 
         for name, _ in zip(_faults(reference), _faults(imported), strict=True):
             time.sleep(SETTLE_SECONDS - STABLE_SECONDS)  # An absence has no event.

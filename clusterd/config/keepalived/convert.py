@@ -47,6 +47,7 @@ def import_keepalived(
     general = ImportReport()
     _choose_quorum_policy(reader.count(), document, general)
     _advise_on_scripts(document, general)
+    _advise_on_links(document, general)
     text = document.write()
     return KeepalivedImport(
         text=text,
@@ -87,6 +88,21 @@ def _advise_on_scripts(document: Document, report: ImportReport) -> None:
             " the user `keepalived_script`. A check whose script is missing now fails,"
             " and one that stops keepalived must exit with an error instead",
         )
+
+
+def _advise_on_links(document: Document, report: ImportReport) -> None:
+    roots = (each.root for each in document.hosts if each.root)
+    for root in roots:
+        blocks = root.find("vrrp_instance")
+        names = sorted({e.name for block in blocks for e in block.find("interface")})
+        if len(names) > 1:
+            report.review(
+                0,
+                f"keepalived hears its peers on {', '.join(names)}; clusterd uses only"
+                " the links of its cluster addresses. Give each node a second link, or"
+                " the failure of one network is a partition",
+            )
+            return
 
 
 def _load_errors(text: str) -> tuple[Diagnostic, ...]:

@@ -120,7 +120,9 @@ def check(text: bytes) -> Verdict:
     losses = tuple(each.text for each in imported.report if each.is_loss)
     cib = _fresh(read_cib(text))
     refusals = tuple(
-        each.text for each in imported.report if each.disposition is Disposition.REFUSED
+        each.text
+        for each in imported.report
+        if each.disposition is Disposition.REFUSED and "fence device" in each.text
     )
     yaml = write(imported.configuration)
     faults = tuple(dict.fromkeys(_faults(cib, yaml, refusals)))
@@ -164,11 +166,13 @@ def _faults(cib: Cib, yaml: str, refusals: tuple[str, ...]) -> Iterator[str]:
         yield f"does not converge: {error!r}"
         return
     reference = decide(cib, WALL + cluster.now, trail=False)
+    sbd = {e.id for e in cib.primitives() if e.type in ("fence_sbd", "external/sbd")}
     leaves = {
         leaf.id.partition(":")[0]: leaf
         for top in reference.world.resources
         if not top.is_bundle  # The agent `Container` replaces Pacemaker's.
         for leaf in top.leaves()
+        if leaf.id.partition(":")[0] not in sbd  # The watchdog replaces it.
     }
     for top in configuration.resources:
         if isinstance(top, Clone) and top.child.name in leaves:

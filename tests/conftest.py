@@ -70,11 +70,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="compare decisions with those of Pacemaker found in DIR",
     )
     parser.addoption(
+        "--adoption",
         "--keepalived",
         type=Path,
         default=None,
         metavar="DIR",
-        help="compare keepalived with the import of each *.conf found in DIR",
+        help="import and run the files in DIR: *.conf of keepalived, *.crm of crmsh",
     )
     parser.addoption(
         "--haproxy",

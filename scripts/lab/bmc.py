@@ -73,6 +73,11 @@ class Bmc:
             self._node.power_on()
             self._cluster.launch(self._node)
 
+    def power_off(self) -> None:
+        """Switch the node off; the BMC keeps running and reports that."""
+        self._node.power_off()
+        self._record("off")
+
     def stop(self) -> None:
         """Stop executing requests; the simulator ends with the lab."""
         self._stopping.set()
@@ -108,8 +113,7 @@ class Bmc:
                     self.power_on()
                 elif wanted == "0" and self._node.is_up:
                     self._stopping.wait(self.off_delay)
-                    self._node.power_off()
-                    self._record("off")
+                    self.power_off()
 
     def _record(self, state: str) -> None:
         self._on_switched(state)

@@ -659,8 +659,11 @@ class NodeMachine:
             effects.extend(self._run_two_node_takeover())
         self._pair.silence.note_running(self._now)
         if self._pair.is_needed:
-            is_in_charge = self._coordinator.is_in_charge
-            due = self._pair.tick(self._context(), is_coordinator=is_in_charge)
+            due = self._pair.tick(
+                self._context(),
+                has_quorum=self._is_current(),
+                is_coordinator=self._coordinator.is_in_charge,
+            )
             effects.extend(
                 [*self._route_pair_effects(due), *self._take_over_by_claim()]
             )
@@ -673,9 +676,14 @@ class NodeMachine:
     def _update_isolation(self) -> list[Effect]:
         if self.state.index < self._replay_to or self._isolation.is_idle(self.state):
             return []
-        is_current = self._catch_up.is_done(self._driver.term, self.state.index)
+        return self._isolation.update(has_quorum=self._is_current())
+
+    def _is_current(self) -> bool:
+        """Tell whether this node has a leader, and has applied what it had missed."""
         has_leader = self._live_leader(self._now) is not None
-        return self._isolation.update(has_quorum=has_leader and is_current)
+        return has_leader and self._catch_up.is_done(
+            self._driver.term, self.state.index
+        )
 
     def _submit_result(self, result: OperationResult, now: float, running: int) -> None:
         if not self._isolation.take_result(result):

@@ -113,9 +113,13 @@ class Pair:
             or any(each.is_vote_suspended for each in state.full_members)
         )
 
-    def tick(self, context: Context, *, is_coordinator: bool) -> Iterator[PairOutput]:
+    def tick(
+        self, context: Context, *, has_quorum: bool, is_coordinator: bool
+    ) -> Iterator[PairOutput]:
         """Yield what is due for the tie-breaker and for this node's vote."""
-        yield from self._tiebreaker.maintain(context, is_coordinator=is_coordinator)
+        yield from self._tiebreaker.maintain(
+            context, has_quorum=has_quorum, is_coordinator=is_coordinator
+        )
         self._membership.tiebreaker = self._tiebreaker.report
         if (partner := partner_of(context.state, self._name)) is not None:
             if (contested := self._contested_round()) is not None:

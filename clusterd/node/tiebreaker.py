@@ -68,7 +68,7 @@ class Tiebreaker:
         """The tokens of the latest rounds that this node has won and lost."""
 
     def maintain(
-        self, context: Context, *, is_coordinator: bool
+        self, context: Context, *, has_quorum: bool, is_coordinator: bool
     ) -> Iterator[TiebreakerOutput]:
         """Check the current round; as coordinator, also create, arm or retire it."""
         current, wanted = context.state.tiebreaker, _wanted_round(context.state)
@@ -83,7 +83,8 @@ class Tiebreaker:
             token = f"{context.state.index:x}-{self._nonce}-{self._serial:x}"
             yield from self._call(Call.PREPARE, replace(wanted, token=token), context)
             return
-        if len(current.voters) == 2 and self._raft_id in current.voters:
+        # Without quorum the round may be outdated, and nobody could act on a result.
+        if has_quorum and len(current.voters) == 2 and self._raft_id in current.voters:
             is_tested = self.report.has_won_test is not None
             call = Call.MONITOR if is_tested else Call.TEST
             yield from self._call(call, current, context)

@@ -54,6 +54,7 @@ def test_holder_keeps_its_lease_and_gains_quorum_when_the_idle_node_dies(holder)
     world.start(other(holder))
     assert keeps_lease(world, holder, 10.0)
     assert is_armed(world), "a new round"
+    assert "tiebreaker-failed" not in {note.name for _, _, note in world.notes}
 
 
 @EITHER

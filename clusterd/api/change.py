@@ -11,6 +11,7 @@ from typing import NamedTuple, cast
 
 from clusterd.api.arguments import PREVIEW, WITH_STATE
 from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import (
     move_destination,
@@ -59,7 +60,13 @@ async def run_change(
         )
         return change_response(context, Change(summary=summary), before.index, plan=[])
     state = context.state()
-    return await commit_change(context, state, build(state, context.backend.now_wall()))
+    try:
+        change = build(state, context.backend.now_wall())
+    except RequestRefusedError as refusal:
+        if refusal.fault.code == "E-NOT-SAFE":
+            context.require_quorum()  # Without it, the reason may no longer be true.
+        raise
+    return await commit_change(context, state, change)
 
 
 async def commit_change(

@@ -5,6 +5,7 @@ The policy also says what a failover must wait for. Only exclusive resources hav
 An exclusive resource must never be active on two nodes at once.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
@@ -106,6 +107,16 @@ def configured_on_doubt(
     parts = (configuration.primitive(name), configuration.top_of(name))
     metas = (*(each.meta for each in parts if each), configuration.resource_defaults)
     return next((each.on_doubt for each in metas if each.on_doubt), None)
+
+
+def asks_to_stop(configuration: Configuration, names: Iterable[ResourceName]) -> bool:
+    """Tell whether one of these must stop without quorum, even with only two voters."""
+    policy = configuration.properties.no_quorum_policy
+    by_policy = policy in (NoQuorumPolicy.DEMOTE, NoQuorumPolicy.FENCE)
+    return any(
+        by_policy or configured_on_doubt(configuration, name) is OnDoubt.STOP
+        for name in names
+    )
 
 
 def release_setting(

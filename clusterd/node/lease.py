@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.membership.renewals import Renewals
+from clusterd.model.exclusive import asks_to_stop
 from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.membership import Member, MemberState, machine_boot_id
 from clusterd.model.names import (
@@ -21,8 +22,11 @@ from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardFrozen
 from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import FROZEN_MAX, Timing
-from clusterd.state.held_resources import guard_rules, unfreezable_resources
-from clusterd.state.pair import must_stop_without_quorum
+from clusterd.state.held_resources import (
+    guard_rules,
+    leased_resources,
+    unfreezable_resources,
+)
 from clusterd.state.replicated import Replicated
 
 
@@ -283,7 +287,9 @@ class LeaseHolder:
 
     def _is_quorum_required(self, state: Replicated) -> bool:
         if self._needs_quorum is None:
-            self._needs_quorum = must_stop_without_quorum(state, self._node)
+            self._needs_quorum = asks_to_stop(
+                state.configuration, leased_resources(state, self._node)
+            )
         return self._needs_quorum
 
     def _permission(self, until: float, now: float) -> float:

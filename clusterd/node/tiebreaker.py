@@ -114,6 +114,11 @@ class Tiebreaker:
         status = answer.status
         is_decided = status == 0 or (status == _CLAIMED and call is not Call.PREPARE)
         fault = "" if is_decided else answer.reason
+        if call is Call.CLAIM and status == _MISSING:
+            fault = (
+                "its round is gone, so the other node has probably continued alone, or"
+                " the storage is not mounted"
+            )
         if not is_decided or call is not Call.TEST:
             pause = CLAIM_RETRY if call is Call.CLAIM else MONITOR_INTERVAL
             self._due[_key(call, used)] = context.now + pause
@@ -155,6 +160,8 @@ class Tiebreaker:
         self, current: TiebreakerRound, wanted: TiebreakerRound | None, context: Context
     ) -> TiebreakerRound | None:
         """Return what should replace the current round; that itself for no change."""
+        if wanted is not None and len(wanted.voters) == 1 and current.token == self.won:
+            return current  # The loser has yet to find out that it is claimed.
         if wanted != replace(current, token="", is_armed=False):
             return None
         partner = partner_of(context.state, context.node)

@@ -123,7 +123,8 @@ class Link:
 
 
 RECOVER_HINT = (
-    "start the other node; if it is lost permanently: clusterctl cluster recover"
+    "start or reconnect the other node; only if it is permanently off: clusterctl"
+    " cluster recover"
 )
 
 

@@ -2,17 +2,11 @@
 
 from dataclasses import replace
 
-from clusterd.model.configuration import NoQuorumPolicy
-from clusterd.model.exclusive import configured_on_doubt
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
-from clusterd.model.resource import OnDoubt
 from clusterd.state.command import SetTiebreaker
-from clusterd.state.held_resources import leased_resources
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply, not_safe
-
-_STOPPING_POLICIES = (NoQuorumPolicy.DEMOTE, NoQuorumPolicy.FENCE)
 
 
 def is_pair(state: Replicated) -> bool:
@@ -27,16 +21,6 @@ def partner_of(state: Replicated, node: NodeName) -> Member | None:
         return None
     others = [each for each in state.full_members if each.name != node]
     return others[0] if len(others) == 1 else None
-
-
-def must_stop_without_quorum(state: Replicated, node: NodeName) -> bool:
-    """Tell whether the operator wants a resource on `node` stopped even in a pair."""
-    configuration = state.configuration
-    by_policy = configuration.properties.no_quorum_policy in _STOPPING_POLICIES
-    return any(
-        by_policy or configured_on_doubt(configuration, name) is OnDoubt.STOP
-        for name in leased_resources(state, node)
-    )
 
 
 def set_tiebreaker(

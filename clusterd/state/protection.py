@@ -237,9 +237,20 @@ def verifications(state: Replicated) -> Iterator[Operation]:
             )
 
 
-def with_verifications_done(state: Replicated) -> Replicated:
-    """Return the state to expect once the nodes have confirmed changed settings."""
-    histories = dict(state.status.history)
+def with_settings_in_force(state: Replicated) -> Replicated:
+    """Return the state to expect once the nodes have confirmed changed settings.
+
+    What runs without a lease and now needs one is left out, because it is restarted.
+    """
+    leased = stop_plan(state.configuration)
+    histories = {
+        key: each
+        for key, each in state.status.history.items()
+        if each.started is None
+        or each.started.exclusive
+        or history_name(each.instance) not in leased
+        or is_in_maintenance(state, history_name(each.instance))
+    }
     for probe in verifications(state):
         key = history_key(probe.node, history_name(probe.instance))
         history, old = histories[key], histories[key].protection

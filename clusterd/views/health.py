@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import primitives_of
 from clusterd.safety.timing import parse_timing
@@ -36,6 +36,7 @@ from clusterd.views.certificates import (
 )
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
+from clusterd.views.pair import can_take_over
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 from clusterd.views.secrets import behind_problems
@@ -304,17 +305,25 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
 
 
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
-    voters = len(voting(state.members))
-    if voters == 2 and state.configuration.has_fencing:
-        return  # The survivor fences its peer and continues alone.
+    voters = sum(e.is_vote_suspended for e in state.members) + len(
+        voting(state.members)
+    )
+    if voters == 2 and can_take_over(state):
+        return
+    if voters == 2:
+        yield "warning", TWO_NODES, TWO_NODES_HINT
+        return
     if state.cluster and voters < 3:
-        word = "one voter" if voters == 1 else f"{voters} voters"
-        text = f"only {word}: if one node fails, the cluster loses quorum and stops"
+        text = "only one voter: if one node fails, the cluster loses quorum and stops"
         yield "warning", text, "clusterctl cluster token, then join a third node"
 
 
 def _non_voters(state: Replicated) -> Iterator[Finding]:
-    names = [each.name for each in state.full_members if not each.has_vote]
+    names = [
+        each.name
+        for each in state.full_members
+        if not each.has_vote and not each.is_vote_suspended
+    ]
     if names:
         text = (
             "non-voters that hold the CA key, the Raft log and all secrets, and can"

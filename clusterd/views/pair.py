@@ -16,16 +16,23 @@ from clusterd.views.problem_document import problem
 TIEBREAKER_UNUSED = "`tiebreaker` has no effect: it is only for two nodes"
 
 
+def can_take_over(state: Replicated) -> bool:
+    """Tell whether one of two voters starts the resources of the other by itself."""
+    configuration = state.configuration
+    return (
+        configuration.has_fencing
+        or bool(configuration.properties.tiebreaker and is_pair(state))
+        or starts_all_without_quorum(configuration)
+    )
+
+
 def lacks_takeover(state: Replicated) -> bool:
     """Tell whether resources depend on two voters, of which neither can take over."""
-    configuration = state.configuration
     return (
         len(voting(state.full_members)) == 2
         and len(state.hosts) > 1
-        and bool(configuration.resources)
-        and not configuration.has_fencing
-        and not (configuration.properties.tiebreaker and is_pair(state))
-        and not starts_all_without_quorum(configuration)
+        and bool(state.configuration.resources)
+        and not can_take_over(state)
     )
 
 

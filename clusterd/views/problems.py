@@ -1,6 +1,7 @@
 """The errors and warnings in `clusterctl status`, each with a suggested command."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from clusterd.model.backoff import is_retryable
 from clusterd.model.configuration import NoQuorumPolicy
@@ -99,7 +100,9 @@ def problems(
     failed: dict[ResourceName, list[Failure]] = {}
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
-    shown = state if local.isolated is None else observed_state(state, local)
+    shown = state
+    if local.isolated is not None:  # Only this node can run anything for it.
+        shown = replace(observed_state(state, local), members=local.isolated.members)
     found = [
         *_unconfirmed_restore(state),
         *node_problems(state, local),

@@ -69,7 +69,7 @@ from clusterd.state.load_balancers.api_records import (
     merge,
     split,
 )
-from clusterd.state.protection import with_verifications_done
+from clusterd.state.protection import with_settings_in_force
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted
 from clusterd.views.protection import protection_documents
@@ -451,7 +451,7 @@ async def _preview(
     if secret:
         response["not_compared"] = sorted(secret)
     timing = context.backend.live().timing
-    protection = protection_documents(with_verifications_done(simulated), timing)
+    protection = protection_documents(with_settings_in_force(simulated), timing)
     before = protection_documents(state, timing)
     same = {(each["resource"], each["release"], each["wait"]) for each in before}
     response["protection"] = protection

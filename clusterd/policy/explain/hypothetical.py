@@ -7,9 +7,11 @@ lease protects. All other events are injected into the resulting CIB.
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from clusterd.model.cib import Cib
+from clusterd.model.cib import Block, Cib
 from clusterd.model.cluster import ClusterState
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.exclusive import asks_to_stop
+from clusterd.model.isolation import starts_all_without_quorum
+from clusterd.model.membership import PAIR_FORMAT, Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import (
@@ -85,12 +87,53 @@ def apply_events(
                 has_quorum = quorate
             case _:
                 rest.append(event)
+    is_pair = not witnesses and sum(not e.is_remote for e in state.members) == 2
     if has_quorum is None:
         has_quorum = state.has_quorum
         if (*state.members, *voting) != (*before.members, *witnesses):
-            has_quorum = votes_of(state, voting).are_enough
+            state = _after_takeover(state) if is_pair and has_quorum else state
+            has_quorum = votes_of(state, voting).are_enough or (
+                is_pair and starts_all_without_quorum(state.configuration)
+            )
     state = replace(state, has_quorum=has_quorum)
-    return state, inject(to_cib(state), rest, state.now_wall)
+    cib = to_cib(state)
+    if is_pair and not has_quorum and _survivor_keeps_resources(state):
+        cib = _frozen_without_quorum(cib)
+    return state, inject(cib, rest, state.now_wall)
+
+
+def _after_takeover(state: ClusterState) -> ClusterState:
+    """Suspend the vote of the one of two nodes that the other continues without."""
+    configuration, is_new = state.configuration, state.log_format >= PAIR_FORMAT
+    can_take_over = configuration.has_fencing or configuration.properties.tiebreaker
+    full = [each for each in state.members if not each.is_remote and each.has_vote]
+    away = [each for each in full if each.state is not MemberState.ONLINE]
+    if len(away) != 1 or len(full) != 2:
+        return state
+    if not can_take_over and not (is_new and away[0].state is MemberState.OFFLINE):
+        return state
+    members = (replace(e, has_vote=False) if e is away[0] else e for e in state.members)
+    return replace(state, members=tuple(members))
+
+
+def _survivor_keeps_resources(state: ClusterState) -> bool:
+    configuration = state.configuration
+    names = (each.name for each in configuration.primitives())
+    return (
+        state.log_format >= PAIR_FORMAT
+        and not configuration.properties.tiebreaker
+        and not asks_to_stop(configuration, names)
+    )
+
+
+def _frozen_without_quorum(cib: Cib) -> Cib:
+    def frozen(block: Block) -> Block:
+        pairs = (
+            (k, "freeze" if k == "no-quorum-policy" else v) for k, v in block.pairs
+        )
+        return replace(block, pairs=tuple(pairs))
+
+    return replace(cib, options=tuple(map(frozen, cib.options)))
 
 
 def witnesses_after(

@@ -9,6 +9,9 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.fencing import FenceAction
 from clusterd.model.membership import MemberState, Proof
 from clusterd.node.inputs import LinkReceived
+from clusterd.policy.decide import decide
+from clusterd.policy.events import NodeChange, NodeEvent
+from clusterd.policy.explain.hypothetical import apply_events
 from clusterd.state.command import Audit, Evict, Release, SetVote, StartFencing
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.reply import Accepted, Refused
@@ -211,3 +214,34 @@ def test_survivor_shows_its_fencing_and_accepts_the_command_that_it_suggests():
     world.run(1.0)
     document = status(world, N2)
     assert (document["health"], document["quorum"]["expected"]) == ("DEGRADED", 1)
+
+
+@pytest.mark.parametrize(
+    ("settings", "change", "node", "expected"),
+    [
+        ("", NodeChange.FAIL, N2, []),
+        ("", NodeChange.FAIL, N1, []),
+        ("", NodeChange.DOWN, N1, ["start n2"]),
+        ("defaults: {on-doubt: stop}", NodeChange.FAIL, N2, ["stop n1"]),
+        ("cluster: {properties: {tiebreaker: /mnt}}", NodeChange.FAIL, N2, []),
+        (
+            "cluster: {properties: {tiebreaker: /mnt}}",
+            NodeChange.FAIL,
+            N1,
+            ["start n2"],
+        ),
+        ("defaults: {on-doubt: start}", NodeChange.FAIL, N1, ["start n2"]),
+    ],
+)
+def test_simulation_predicts_what_the_survivor_does(settings, change, node, expected):
+    world = pair(PLAIN + PREFERS % N1 + settings)
+    view = world.state(N1).view(has_quorum=True, now_wall=WALL)
+    _, cib = apply_events(view, [NodeEvent(change=change, node=node)])
+    actions = decide(cib, WALL).world.actions
+    done = {
+        f"{each.task} {each.node.name}"
+        for each in actions
+        if each.task in ("start", "stop") and each.node and each.node.name != node
+        if not each.optional and each.runnable
+    }
+    assert sorted(done) == expected

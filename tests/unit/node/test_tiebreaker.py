@@ -146,6 +146,7 @@ def test_node_that_boots_alone_takes_over_only_if_it_missed_nothing():
     world.start(N1)
     world.run(60.0)
     assert not world.holders()
+    assert "other node has claimed" in problems(world, N1)["no-quorum"]["cause"]
 
 
 def test_round_from_before_a_planned_absence_cannot_be_claimed():

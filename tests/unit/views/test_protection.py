@@ -6,7 +6,7 @@ from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import Admit, Evict, SetHold
 from clusterd.state.local_view import LocalView
-from clusterd.state.protection import with_verifications_done
+from clusterd.state.protection import with_settings_in_force
 from clusterd.state.vitals import VitalsResponse
 from clusterd.views.health import health_document
 from clusterd.views.protection import protection_documents
@@ -142,7 +142,7 @@ def test_preview_shows_the_class_after_a_change():
     log = running(Release.PROCESS)
 
     configure(log, release=Release.FENCE)
-    (found,) = protection_documents(with_verifications_done(log.state), "fast")
+    (found,) = protection_documents(with_settings_in_force(log.state), "fast")
 
     assert (found["release"], found["wait"]) == ("fence", None)
 

@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("system
 
 KEEPALIVED = """\
 vrrp_script web {{
-    script "/bin/systemctl is-active web"
+    script "/bin/bash -c '</dev/tcp/127.0.0.1/80'"
     interval 2
     timeout 20
 }}
@@ -93,7 +93,13 @@ def _take_over(cluster, title, old_units):
     cluster.end_measurement("holder cut off")
     cluster.power_off(host)
     cluster.power_on(host)
-    assert cluster.end_measurement("return of the node") == 0
+    vacant_at_return = cluster.end_measurement("return of the node")
+    if old_units == "keepalived":  # It preempts by default, and so does its import.
+        wait_until(
+            "failback", lambda: cluster.holders.now == (host.name,), timeout=TIMEOUT
+        )
+    else:
+        assert vacant_at_return == 0
     cluster.on_all(f"! systemctl is-active {old_units}")
     return vacant
 

@@ -75,7 +75,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         type=Path,
         default=None,
         metavar="DIR",
-        help="import and run the files in DIR: *.conf of keepalived, *.crm of crmsh",
+        help="import and run the *.crm and keepalived *.conf files found in DIR",
     )
     parser.addoption(
         "--haproxy",

@@ -1,6 +1,6 @@
 """keepalived and its imported configuration go through the same faults, side by side.
 
-`--keepalived=DIR` has one `*.conf` for each case: the file of n1, with addresses in
+`--adoption=DIR` has one `*.conf` for each case: the file of n1, with addresses in
 192.0.2.0/24 and 198.51.100.0/24. n2 has priority 100 and, if a comment says `On n3`,
 n3 has 90. Checks test for a file `/run/NAME.ok`, and notify scripts are
 `/etc/keepalived/role STATE`. Virtual servers are not compared: the lab has no IPVS.
@@ -29,9 +29,9 @@ _LOOK = "ip -o -4 address; ip -o link; ip route; tail -n 1 /run/roles; true"
 
 
 def pytest_generate_tests(metafunc):
-    directory = metafunc.config.getoption("--keepalived")
+    directory = metafunc.config.getoption("--adoption")
     files = sorted(directory.glob("*.conf")) if directory else []
-    missing = pytest.param(None, marks=pytest.mark.skip("needs --keepalived=DIR"))
+    missing = pytest.param(None, marks=pytest.mark.skip("needs --adoption=DIR"))
     metafunc.parametrize(
         "file", [pytest.param(e, id=e.stem) for e in files] or [missing]
     )

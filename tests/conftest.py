@@ -71,7 +71,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
     parser.addoption(
         "--adoption",
-        "--keepalived",
         type=Path,
         default=None,
         metavar="DIR",

@@ -71,6 +71,9 @@ class Isolation:
         self._since = 0.0
         self._is_probing = self._is_removed = self._is_stopping = False
         self._ban_due = float("-inf")
+        self._starts_at: float | None = None
+        """While set, nothing with `on-doubt: start` is started."""
+        self._has_ready_starts = False
         self._coordinator: CoordinatorMachine | None = None
         self._inbox: OperationInbox | None = None
         self._queue: deque[Command] = deque()
@@ -118,6 +121,8 @@ class Isolation:
         own = state.member(context.node)
         if self.state is None and not isolation_scope(state.configuration):
             self._is_reported |= has_quorum and self._report is None
+        if self._starts_at is not None and now >= self._starts_at:
+            self._starts_at, self._has_ready_starts = None, True
         if self._is_stopping:
             self._ban_from_this_node(context)
         elif self._is_reported and has_exit_bans(state, context.node):
@@ -215,7 +220,7 @@ class Isolation:
         self._queue.clear()
         for each in self._attributes.values():
             self._submit(each, context.now)
-        self._attributes, self._report_due = {}, context.now
+        self._attributes, self._report_due, self._starts_at = {}, context.now, None
         self._report = ReportIsolation(
             node=context.node,
             seconds=context.now - self._since,
@@ -273,11 +278,12 @@ class Isolation:
     @property
     def has_work(self) -> bool:
         """Whether `flush` must be called."""
-        return bool(self._queue or self._stale)
+        return bool(self._queue or self._stale or self._has_ready_starts)
 
     def flush(self) -> list[Effect]:
         """Apply the queued commands to the private state; dispatch afterwards."""
         effects: list[Effect] = []
+        self._has_ready_starts = False
         while self._stale:
             done = Recorded(operation_id=self._stale.pop().operation_id)
             effects += self._host.feed_executor(done)
@@ -291,7 +297,13 @@ class Isolation:
         """Pass the private operations to the executor, except those to hold back."""
         if self.state is None or self._inbox is None:
             return []
-        return self._host.dispatch_from(self._inbox, self.state, must_wait)
+        marked = started_without_quorum(self.state.configuration)
+
+        def waits(operation: Operation) -> bool:
+            is_start = operation.operation == "start" and operation.instance in marked
+            return (is_start and self._starts_at is not None) or must_wait(operation)
+
+        return self._host.dispatch_from(self._inbox, self.state, waits)
 
     def _apply(self, command: Command) -> list[Effect]:
         if self.state is None or self._inbox is None or self._coordinator is None:
@@ -313,6 +325,9 @@ class Isolation:
         ]
         if isinstance(command, commands.SetAttributes):
             self._remember_attributes(command, self.state)
+            # A check may pass because the network is back, before a peer is heard.
+            context = self._real()
+            self._starts_at = context.now + context.timing.loss
         self._inbox.on_command(command)
         if not self._is_probing or isinstance(command, commands.TakeOver):
             effects += self._route(self._coordinator.applied(command, self._context()))

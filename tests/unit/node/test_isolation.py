@@ -205,3 +205,20 @@ def test_daemon_restart_leaves_the_history_of_what_is_running():
     world.start(N2)
     world.run(5.0)
     assert world.state(N1).status.of(N2, "vip").last == before
+
+
+@pytest.mark.parametrize("is_peer_up", [True, False])
+def test_node_whose_link_returns_first_listens_for_its_peer(is_peer_up):
+    world = pair(SITE % N1)
+    world.split = True
+    world.run(5.0)
+    set_gateway(world, N1, "0")
+    world.run(5.0)
+    if not is_peer_up:
+        power_off(world, N2)
+    set_gateway(world, N1, "1")
+    world.run(1.0)
+    assert N1 not in world.holders()
+    world.split = False
+    world.run(5.0)
+    assert world.holders() == [N2 if is_peer_up else N1]

@@ -42,7 +42,7 @@ class InstanceChecker:
 
     def __init__(self, truth: GroundTruth) -> None:
         self._truth = truth
-        self._state = Replicated()
+        self._before = self._state = Replicated()
         self._starts: dict[_Place, RunAgent] = {}
         self._instances: dict[_Place, _Instance] = {}
         self._requested: dict[Restart, list[_Instance]] = {}
@@ -67,7 +67,8 @@ class InstanceChecker:
 
     def committed(self, command: Command, state: Replicated) -> None:
         """Note a restart request, and the instances that the log may forget."""
-        before, self._state = self._state, state
+        if state is not self._state:  # Entries that are applied together share it.
+            self._before, self._state = self._state, state
         match command:
             case Restart() if command not in self._requested:
                 self._requested[command] = self._affected_by(command)
@@ -78,7 +79,7 @@ class InstanceChecker:
                 failed = [
                     each
                     for each in self._instances
-                    if (history := before.status.of(*each)) and history.failure
+                    if (history := self._before.status.of(*each)) and history.failure
                 ]
                 self._give_up(failed)
             case _:

@@ -59,6 +59,10 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
                 ("promotes-former-primary", "outdated-stays-replica"),
                 ("promotes-best-running-replica", "keeps-commits"),
                 ("lists-no-waits", "waits-are-listed"),
+                ("needs-its-partner", "survivor-keeps-lease"),
+                ("waits-from-last-ack", "at-most-one"),
+                ("renews-despite-tiebreaker", "at-most-one"),
+                ("hides-its-isolation", "one-holder-on-contact"),
             )
         ),
         ("drains-for-ever", {"held-stop-ends"}),

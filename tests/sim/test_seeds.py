@@ -5,8 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.scenario import Focus, Theme, draw
+from clusterd.sim.tiebreaker import StorageKind
+from clusterd.state.formats import FORMAT
 
 FOUND_BUGS = (5, 27, 105)
 """Seeds that once found bugs.
@@ -162,3 +165,24 @@ def test_seeds_with_remote_members_pass(seed: int) -> None:
 
     assert result.violation is None
     assert any("node-lost: r" in line for line in result.lines)
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize(
+    "settings", _some([(True, True), (True, False), (False, True)], 1)
+)
+def test_pair_with_a_tiebreaker_or_availability_passes(
+    settings: tuple[bool, bool],
+) -> None:
+    has_tiebreaker, chooses_availability = settings
+    scenario = replace(
+        draw(3, 2, Theme.LEASES, has_remotes=False),
+        format=FORMAT,
+        policy=NoQuorumPolicy.STOP,
+        tiebreaker=StorageKind.SHARED if has_tiebreaker else None,
+        chooses_availability=chooses_availability,
+    )
+    result = run_scenario(scenario)
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert any("isolated:" in each for each in result.lines) == chooses_availability

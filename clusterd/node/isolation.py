@@ -300,7 +300,8 @@ class Isolation:
         marked = started_without_quorum(self.state.configuration)
 
         def waits(operation: Operation) -> bool:
-            is_start = operation.operation == "start" and operation.instance in marked
+            is_marked = history_name(operation.instance) in marked
+            is_start = is_marked and operation.operation == "start"
             return (is_start and self._starts_at is not None) or must_wait(operation)
 
         return self._host.dispatch_from(self._inbox, self.state, waits)

@@ -9,6 +9,7 @@ from typing import TypedDict
 import click
 
 from clusterd.api.protocol import Exit
+from clusterd.cli.click_types import Command
 from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
@@ -32,7 +33,7 @@ class ImportDocument(TypedDict):
     report: list[RemarkDocument]
 
 
-@click.command(name="import")
+@click.command(name="import", cls=Command)
 @click.argument("files", metavar="[[NODE=]FILE]...", nargs=-1)
 @click.option(
     "-f", "--file", "file_option", metavar="FILE", help="Input file; - reads stdin."

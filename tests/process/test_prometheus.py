@@ -56,8 +56,8 @@ class ScrapedDaemon(SmallDiskDaemon):
         super().__init__(directory, name)
         self.metrics = f"127.0.0.1:{reserve_port()}"
 
-    def start(self, *more: str) -> None:
-        super().start("--metrics", self.metrics, *more)
+    def launch(self, *more: str, run: str = "run") -> subprocess.Popen[bytes]:
+        return super().launch("--metrics", self.metrics, *more, run=run)
 
 
 class Prometheus:

@@ -138,7 +138,8 @@ def rig() -> Iterator[Rig]:
         add("idle", a.entry(), protocol=tcp, front={"timeout": 0.05})
         health = replace(FAST, path="/health")
         add("proxied", proxied.entry(), proxy_protocol=True, check=health)
-        add("member-tls", signed.entry(), unsigned.entry(), member_ca="ca", check=FAST)
+        tls = replace(FAST, interval=1.0)  # The interval also limits the handshake.
+        add("member-tls", signed.entry(), unsigned.entry(), member_ca="ca", check=tls)
         raw = RawLines(
             global_=("setenv GLOBAL g",),
             backend=("http-request add-header Raw backend-%[env(GLOBAL)]",),

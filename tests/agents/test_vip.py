@@ -110,18 +110,20 @@ def test_announcements_stop_when_the_address_is_removed(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:
     left, right = machines
-    first = vip(left, tmp_path, announce_count="2", announce_interval="400ms")
+    first = vip(left, tmp_path, announce_count="50", announce_interval="300ms")
     witness = vip(left, tmp_path, ip="192.0.2.11", announce_interval="700ms")
 
     with listening(right) as ear:
         first.run("start")
         first.run("stop")
         witness.run("start")
-        # The witness repeats later than the first one would have.
-        heard = [ear.next_claim() for _ in range(6)]
+        claimed = []
+        while claimed.count("192.0.2.11") < 4:
+            claimed.append(ear.next_claim()[0])
 
-    claimed = [ip for ip, _, _, _ in heard]
-    assert claimed == [IPV4, IPV4, *["192.0.2.11"] * 4]
+    # The first one would have repeated between the witness's two announcements.
+    assert claimed[:2] == [IPV4, IPV4]
+    assert claimed[-4:] == ["192.0.2.11"] * 4
 
 
 def test_neighbours_follow_a_moved_address_immediately(

@@ -119,6 +119,8 @@ def pytest_collection_modifyitems(
     if stage == UNTIMED:  # The longest files first, so that the workers end together.
         simulating = {each.path for each in items if tier_of(each) == "sim"}
         items.sort(key=lambda each: each.path not in simulating)
+    if stage == "lab":  # The matrix needs both cores, so it runs after `light` ends.
+        items.sort(key=lambda each: each.path.parent.name == "matrix")
     for item in items:
         if tier_of(item) not in ("fast", "sim"):
             # With `-n`, two clusters at once would disturb each other's timing.

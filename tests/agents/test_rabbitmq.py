@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.ocf.process import identify
 from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import machines
@@ -79,9 +80,11 @@ def members_to(last: int) -> str:
 
 
 def crash(node: Resource) -> None:
-    """Kill the node, as a power loss would."""
+    """Kill the node, as a power loss would, and wait until its process has exited."""
     with suppress(FileNotFoundError, ProcessLookupError):
-        os.killpg(node.pid(), signal.SIGKILL)
+        pid = node.pid()
+        os.killpg(pid, signal.SIGKILL)
+        wait_until("the node to exit", lambda: identify(pid) is None)
 
 
 def ctl(node: Resource, program: str, *words: str) -> Outcome:

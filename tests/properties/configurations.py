@@ -92,7 +92,8 @@ metas = st.builds(
     migration_threshold=st.none() | st.integers(0, INFINITY),
     failure_timeout=st.none() | durations,
     critical=st.none() | st.booleans(),
-    on_doubt=st.none() | st.sampled_from(OnDoubt),
+    # `start` is refused for some resources, and unless their dependencies have it too.
+    on_doubt=st.none() | st.sampled_from([e for e in OnDoubt if e != OnDoubt.START]),
     release=st.none() | st.sampled_from(Release),
     events=st.none() | st.booleans(),
     requires=st.none() | st.sampled_from(Requires),

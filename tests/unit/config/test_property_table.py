@@ -15,6 +15,9 @@ from tests.unit.policy.configuration_cib import options
 
 def changed(spec: PropertySpec) -> Properties:
     """Return properties in which this one differs from its default."""
+    if spec.type is PropertyType.TEXT:  # The agent is refused without a location.
+        texts = {"tiebreaker": "/srv/share", "tiebreaker_agent": "ocf:site:Claim"}
+        return Properties(**{e: texts[e] for e in ("tiebreaker", spec.attribute)})
     candidates = {
         PropertyType.BOOLEAN: (True, False),
         PropertyType.INTEGER: (7,),

@@ -93,13 +93,13 @@ def _take_over(cluster, title, old_units):
     cluster.end_measurement("holder cut off")
     cluster.power_off(host)
     cluster.power_on(host)
-    vacant_at_return = cluster.end_measurement("return of the node")
     if old_units == "keepalived":  # It preempts by default, and so does its import.
         wait_until(
             "failback", lambda: cluster.holders.now == (host.name,), timeout=TIMEOUT
         )
+        assert cluster.end_measurement("return of the node") < 1, "one planned move"
     else:
-        assert vacant_at_return == 0
+        assert cluster.end_measurement("return of the node") == 0
     cluster.on_all(f"! systemctl is-active {old_units}")
     return vacant
 

@@ -61,6 +61,11 @@ class Fencer:
         """Return when the next `Wake` is due, or None."""
         return self._deadline
 
+    def kill_calls(self) -> list[KillAgent]:
+        """Return the effects that kill all running agents; discard the fencer then."""
+        calls = self._calls.running_calls()
+        return [KillAgent(run=each.job.run, node=each.node) for each in calls]
+
     def handle(self, event: Input, now: float) -> list[Effect]:
         """Process one input and return the effects to perform, in order."""
         self._effects = []

@@ -85,6 +85,11 @@ class FencingDriver:
         """Discard the fencer after losing leadership; running agents finish alone."""
         self._fencer = None
 
+    def cancel(self) -> list[effects.KillAgent]:
+        """Discard the fencer and kill its agents, because the target is back."""
+        fencer, self._fencer = self._fencer, None
+        return [] if fencer is None else fencer.kill_calls()
+
     def deadline(self) -> float | None:
         """Return when `reconcile` must be called next, or None."""
         return self._fencer.deadline() if self._fencer is not None else None

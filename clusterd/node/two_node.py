@@ -173,6 +173,7 @@ class TwoNodeTakeover:
         """Start or advance a takeover; cancel it if the partner or a leader is back."""
         partner = self._update_attempt(context)
         if partner is None:
+            yield from self._fencing.cancel()
             return
         if self.outcome is None:
             yield from self._route(
@@ -193,7 +194,6 @@ class TwoNodeTakeover:
         if partner is None or state is None:
             self._state = None
             self._has_warned = False
-            self._fencing.step_down()
         elif self._state is None or self._origin != state:
             self._begin(replace(context, state=state), partner)
         return self._private_partner()

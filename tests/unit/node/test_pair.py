@@ -8,6 +8,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.fencing import FenceAction
 from clusterd.model.membership import MemberState, Proof
+from clusterd.node.effects import KillFenceAgent
 from clusterd.node.inputs import LinkReceived
 from clusterd.policy.decide import decide
 from clusterd.policy.events import NodeChange, NodeEvent
@@ -197,6 +198,17 @@ def test_node_without_a_vote_refuses_to_take_over():
     reply = world.request(N2, Release(node=N1, session=1, proof=Proof.CONFIRMED))
     assert isinstance(reply, Refused)
     assert "has no vote" in reply.text
+
+
+def test_fence_agents_are_killed_when_contact_returns():
+    world, killed = pair(FENCED), set()
+    world.switch = lambda _: None
+    world.on_effect = lambda _, e: isinstance(e, KillFenceAgent) and killed.add(e.run)
+    world.split = True
+    world.until(lambda: {each.target for each in world.fenced} == {N1, N2})
+    world.split = False
+    world.run(2 * world.timing.heartbeat)
+    assert killed == {each.run for each in world.fenced if each.target}
 
 
 def test_survivor_shows_its_fencing_and_accepts_the_command_that_it_suggests():

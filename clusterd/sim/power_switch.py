@@ -71,6 +71,8 @@ class PowerSwitch:
         self._machines = machines
         self._trace = trace
         self._is_unreliable = rng.chance(0.5)
+        self._switched_off_by: dict[NodeName, NodeName] = {}
+        """The callers of the `off` requests that no `on` has followed."""
 
     def perform(
         self,
@@ -79,7 +81,7 @@ class PowerSwitch:
     ) -> None:
         """Perform a fencing effect and pass the result to `feed`.
 
-        Kill requests are ignored, and the agent has the default capabilities.
+        A kill comes too late for the request, and the agent has default capabilities.
         """
         if isinstance(effect, CallFenceAgent):
             self._call(effect, feed)
@@ -138,7 +140,11 @@ class PowerSwitch:
         self._trace.add(self._loop.now, "power", text)
         if action in (FenceAction.OFF, FenceAction.REBOOT):
             machine.power_off()
+        assert call.target is not None, "it has a machine"
+        if action is FenceAction.OFF:
+            self._switched_off_by[call.target] = call.node
         if action in (FenceAction.ON, FenceAction.REBOOT):
+            self._switched_off_by.pop(call.target, None)
             delay = self._rng.between(REBOOT_MIN, REBOOT_MAX)
             self._loop.after(delay, machine.boot)
         return Answer(status=0)
@@ -148,6 +154,14 @@ class PowerSwitch:
         self._trace.add(self._loop.now, "power", f"{call.target} loses power late")
         machine.power_off()
         self._loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), machine.boot)
+        if self._switched_off_by.get(call.node) == call.target:
+            self._loop.after(REBOOT_MAX, lambda: self._end_race(call.node))
+
+    def _end_race(self, name: NodeName) -> None:
+        """Do what the operator must when two nodes have switched each other off."""
+        if not self._machines[name].is_on:
+            self._trace.add(self._loop.now, "power", f"the operator switches {name} on")
+            self._machines[name].boot()
 
 
 def switch() -> Primitive:

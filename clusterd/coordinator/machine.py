@@ -17,6 +17,7 @@ from clusterd.coordinator.attribute_changes import AttributeDebouncer
 from clusterd.coordinator.attribute_readers import attribute_readers
 from clusterd.coordinator.backoff import BackoffTimers
 from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
+from clusterd.coordinator.evicted_holders import kept_by_evicted, with_bans
 from clusterd.coordinator.membership import (
     Context,
     due_commands,
@@ -37,7 +38,7 @@ from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.cluster import ClusterState
 from clusterd.model.history import Decision
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
@@ -89,6 +90,8 @@ class CoordinatorMachine:
         """The main plan's nodes, as they were when it was requested."""
         self._planned_with: ClusterState | None = None
         """The same without the attribute changes that were still delayed."""
+        self._kept: frozenset[ResourceName] = frozenset()
+        """What the latest plan has left on an evicted node."""
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
@@ -299,7 +302,7 @@ class CoordinatorMachine:
         unplanned += self._dispatch_retries(transition, context)
         if progress.is_finished:
             self._progress = None
-            is_busy = self._dirty or unplanned or transition.waiting
+            is_busy = self._dirty or unplanned or transition.waiting or self._kept
             if is_busy or _has_pending_operations(main):
                 return unplanned
             return self._end_moves_and_holds(context)
@@ -359,6 +362,7 @@ class CoordinatorMachine:
             self._recheck_wall = None
             self._dirty = True
             self._refusals.state_changed()
+        self._dirty |= kept_by_evicted(context) != self._kept
         self._switchovers.drop_lost_proposals(context.now)
         self._remotes.poll(context.state, context.now, context.wall)
         self._wake = self._next_wake(context)
@@ -491,7 +495,8 @@ class CoordinatorMachine:
         self._planned_from = view
         self._planned_with = self._attributes.state_for_planning(view)
         view = self._switchovers.state_for_planning(self._planned_with)
-        name = f"{self._term}-{self._plan_id}"
+        self._kept = kept_by_evicted(context)
+        view, name = with_bans(view, self._kept), f"{self._term}-{self._plan_id}"
         return Plan(correlation_id=self._plan_id, state=view, transition=name)
 
     def _dispatch_ready(

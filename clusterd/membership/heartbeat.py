@@ -112,6 +112,10 @@ class Renew:
     idle_peers: tuple[NodeName, ...] = ()
     """The peers that have just said so, with the same voters as the sender has."""
     tiebreaker: TiebreakerReport | None = None
+    evicted: tuple[NodeName, ...] = ()
+    """From the coordinator: the nodes that should give up `on-doubt: start`."""
+    has_stopped_unleased: bool = False
+    """From such a node: it has stopped the resources with that setting."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

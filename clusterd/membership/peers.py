@@ -58,6 +58,8 @@ class Peer:
     idle_voters: tuple[int, ...] = ()
     idle_peers: tuple[NodeName, ...] = ()
     tiebreaker: TiebreakerReport | None = None
+    evicted: tuple[NodeName, ...] = ()
+    has_stopped_unleased: bool = False
     takeovers: int = 0
     """How many takeovers its log has had."""
     stale_since: float | None = None
@@ -113,6 +115,8 @@ class Peers:
         peer.write_time = renew.write_time
         peer.idle_voters, peer.idle_peers = renew.idle_voters, renew.idle_peers
         peer.tiebreaker = renew.tiebreaker
+        peer.evicted = renew.evicted
+        peer.has_stopped_unleased = renew.has_stopped_unleased
         if renew.lineage is not None and renew.lineage.takeovers:
             peer.takeovers = renew.lineage.takeovers[-1].number
         if renew.covers_remotes:

@@ -57,6 +57,8 @@ class Renewals:
         self.stalled: tuple[NodeName, ...] = ()
         self.has_stale_view = False
         self.tiebreaker: TiebreakerReport | None = None
+        self.evicted: tuple[NodeName, ...] = ()
+        self.has_stopped_unleased = False
         self.overdue: frozenset[Helper] = frozenset()
 
     def set_overdue(self, helper: Helper, *, is_overdue: bool) -> None:
@@ -149,6 +151,8 @@ class Renewals:
             idle_voters=self.idle_voters,
             idle_peers=self.idle_peers,
             tiebreaker=self.tiebreaker,
+            evicted=self.evicted,
+            has_stopped_unleased=self.has_stopped_unleased,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

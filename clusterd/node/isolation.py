@@ -2,7 +2,8 @@
 
 A second coordinator plans on a private state, in which this node is alone. Nothing is
 committed. Once the node has quorum again, it asks for these resources to be probed, and
-the real coordinator stops one of two holders.
+the real coordinator stops one of two holders. A node that stays evicted although it has
+contact stops them in the same way.
 See docs/decisions/node-isolated-start.md.
 """
 
@@ -12,7 +13,7 @@ from dataclasses import replace
 
 from clusterd.coordinator import effects as coordinator_effects
 from clusterd.coordinator.machine import CoordinatorMachine
-from clusterd.coordinator.membership import Context
+from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.executor.inputs import Cancel, Recorded
 from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeChange, only_transient_of
@@ -45,11 +46,21 @@ from clusterd.state.replicated import Replicated
 _ID_PREFIX = "isolated@"
 """Starts the private operation IDs. A later daemon kills the runs that have an `@`."""
 _BAN_RETRY = 2.0
+_READMISSION_LEASES = 2
+"""How many leases an evicted node waits for its readmission before it gives them up."""
 _PRIVATE_COMMANDS = (
     *(commands.TakeOver, commands.Intend, commands.Forget),
     *(commands.Backoff, commands.SetRollouts, commands.ClearHold),
 )
 """What the private coordinator may do; it has no say in membership and fencing."""
+_CUT_OFF_NOTE: Effect = LogNote(
+    note=Note(
+        name="isolated",
+        level=Level.WARNING,
+        text="no other node is heard; managing the resources with `on-doubt: start`"
+        " without quorum, although they may also run elsewhere",
+    )
+)
 
 
 class Isolation:
@@ -71,6 +82,9 @@ class Isolation:
         self._since = 0.0
         self._is_probing = self._is_removed = self._is_stopping = False
         self._ban_due = float("-inf")
+        self._evicted_since: float | None = None
+        """Since when the coordinator's heartbeats name this node as evicted."""
+        self._has_given_up = False
         self._starts_at: float | None = None
         """While set, nothing with `on-doubt: start` is started."""
         self._has_ready_starts = False
@@ -130,23 +144,31 @@ class Isolation:
             self._report = ReportIsolation(node=context.node, wall=context.wall)
         if own is None or own.is_witness or not context.membership.boot:
             return [] if self.state is None else self._end(context)
+        others = [each for each in state.full_members if each is not own]
         is_cut_off = context.voters != (frozenset({own.raft_id}),) and all(
             self._silence.of(each.name, now) > context.timing.evicts_after
-            for each in state.full_members
-            if each is not own
+            for each in others
         )
+        is_cut_off &= (
+            bool(others) or not has_quorum
+        )  # A removed node votes for a while.
         is_admitted = (own.state, own.boot) == (
             MemberState.ONLINE,
             context.membership.boot,
         )
-        is_back = has_quorum and is_admitted and not is_cut_off
+        stays_evicted = self._stays_evicted(context)
+        is_alone = is_cut_off or stays_evicted
+        is_back = has_quorum and is_admitted and not is_alone
         effects: list[Effect] = []
         if self.state is not None:
             effects = self._end(context) if is_back else []
-        elif (
-            is_cut_off and not self._is_removed and isolation_scope(state.configuration)
-        ):
-            effects = self._begin(context)
+        elif is_alone and not self._is_removed and isolation_scope(state.configuration):
+            effects = self._begin(context, is_cut_off=is_cut_off)
+        if self.state is not None and is_alone and stays_evicted != self._has_given_up:
+            effects += (
+                self._give_up(context) if stays_evicted else self._resume(context)
+            )
+        context.membership.has_stopped_unleased = self._has_given_up and self.may_stop()
         if self._coordinator is not None:
             effects += self._route(self._coordinator.tick(self._context()))
         elif is_back and not self._is_reported and now >= self._report_due:
@@ -156,6 +178,35 @@ class Isolation:
             )
             self._submit(self._report, now)
         return effects
+
+    def _stays_evicted(self, context: Context) -> bool:
+        """Tell whether a coordinator is heard, but does not readmit this node."""
+        membership = context.membership
+        is_named = context.node in membership.evicted or any(
+            context.node in membership.peers.get(each.name).evicted
+            and is_reachable(context, each)
+            for each in context.state.full_members
+        )
+        if not is_named:
+            self._evicted_since = None
+            return False
+        self._evicted_since = since = self._evicted_since or context.now
+        return context.now - since > _READMISSION_LEASES * context.timing.lease
+
+    def _give_up(self, context: Context) -> list[Effect]:
+        self._has_given_up = True
+        self._ban_from_this_node(context)
+        text = (
+            "this node is still evicted; stopping the resources with `on-doubt: start`,"
+            " so that another node can start them"
+        )
+        return [LogNote(note=Note(name="isolated", level=Level.WARNING, text=text))]
+
+    def _resume(self, context: Context) -> list[Effect]:
+        """End the bans, because the node that took the resources may have failed."""
+        self._has_given_up = False
+        self._queue.append(ReportIsolation(node=context.node, wall=context.wall))
+        return [_CUT_OFF_NOTE]
 
     def begin_stop(self) -> None:
         """Give up the resources, because the daemon is about to exit."""
@@ -191,18 +242,13 @@ class Isolation:
         self._queue = deque(e for e in self._queue if isinstance(e, commands.Record))
         return self._lead(is_probing=False)
 
-    def _begin(self, context: Context) -> list[Effect]:
+    def _begin(self, context: Context, *, is_cut_off: bool) -> list[Effect]:
         node, boot = context.node, context.membership.boot
         self.state = isolated_state(context.state, node, boot, context.wall)
         self._inbox, self._since = OperationInbox(node), context.now
         self._inbox.take_ready(self.state, lease_valid=False)  # Nothing to adopt.
         self._is_reported, self._report = False, None
-        text = (
-            "no other node is heard; managing the resources with `on-doubt: start`"
-            " without quorum, although they may also run elsewhere"
-        )
-        note = LogNote(note=Note(name="isolated", level=Level.WARNING, text=text))
-        return [note, *self._lead(is_probing=True)]
+        return [_CUT_OFF_NOTE] * is_cut_off + self._lead(is_probing=True)
 
     def _lead(self, *, is_probing: bool) -> list[Effect]:
         """Start a coordinator. The first only probes, which also renews attributes."""
@@ -217,6 +263,7 @@ class Isolation:
         assert self.state is not None, "the node is isolated"
         histories = list(self.state.status.histories_on(context.node))
         self.state = self._coordinator = self._inbox = self._merged = None
+        self._has_given_up = context.membership.has_stopped_unleased = False
         self._queue.clear()
         for each in self._attributes.values():
             self._submit(each, context.now)

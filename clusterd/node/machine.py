@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import ClassVar, assert_never
 
 from clusterd.coordinator import effects as coordinator_effects
+from clusterd.coordinator.evicted_holders import evicted_hosts
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context, better_leaders, stalled_members
 from clusterd.coordinator.remote_sessions import RemoteSweep
@@ -636,6 +637,8 @@ class NodeMachine:
             self._watch_replication()
         is_overdue = self._planner.is_overdue(self._now)
         self._membership.set_overdue(Helper.PLANNER, is_overdue=is_overdue)
+        is_in_charge = self._coordinator.is_in_charge
+        self._membership.evicted = evicted_hosts(self.state) if is_in_charge else ()
         renewals = self._membership.tick(self._now)
         if renewals and self._driver.is_leader:
             self._driver.send_heartbeats()

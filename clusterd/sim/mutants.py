@@ -276,6 +276,10 @@ MUTANTS: Final = {
     "hides-its-isolation": _in_pair(
         Product(build=pair.HidesItsIsolation, chooses_availability=True), Focus.GAP
     ),
+    "claims-to-have-stopped": _in_pair(
+        Product(build=pair.ClaimsToHaveStopped, chooses_availability=True),
+        Focus.HUNG_GUARD,
+    ),
     # Load balancers.
     "drains-for-ever": _with_balancer(balancer.DrainsForEver),
     "drains-old-writer": _with_balancer(balancer.DrainsOldWriter),

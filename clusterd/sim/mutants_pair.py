@@ -107,3 +107,16 @@ class HidesItsIsolation(NodeMachine):
     """A node does not report what it has started without quorum."""
 
     _ISOLATION: ClassVar[type[Isolation]] = _HidesItsIsolation
+
+
+class _ClaimsToHaveStopped(Isolation):
+    def update(self, *, has_quorum: bool) -> list[Effect]:
+        effects = super().update(has_quorum=has_quorum)
+        self._real().membership.has_stopped_unleased = True
+        return effects
+
+
+class ClaimsToHaveStopped(NodeMachine):
+    """An evicted node lets the coordinator start what it is still running."""
+
+    _ISOLATION: ClassVar[type[Isolation]] = _ClaimsToHaveStopped

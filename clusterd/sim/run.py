@@ -255,7 +255,8 @@ class Run:
         if self._scenario.has_balancer:
             HeldStopChecker(self._scenario, self._loop, self._full_members).check()
         if self._scenario.chooses_availability:
-            self._two_holders.begin()
+            keeps_contact = self._scenario.focus is Focus.HUNG_GUARD
+            self._two_holders.begin(keeps_contact=keeps_contact)
         if self._scenario.focus not in (Focus.LOST_PARTNER, Focus.UNHEARD_VOTER_CHANGE):
             self._vote_changes.begin()
         self._timing_changes.begin()

@@ -31,11 +31,12 @@ class TwoHolders:
     ) -> None:
         self._loop, self._timing = loop, timing
         self._truth, self._calm_since = truth, calm_since
-        self._is_held = False
+        self._is_held = self._keeps_contact = False
         self._held_at = 0.0
 
-    def begin(self) -> None:
-        """Check from now on."""
+    def begin(self, *, keeps_contact: bool) -> None:
+        """Check from now on; `keeps_contact`: no fault interrupts the heartbeats."""
+        self._keeps_contact = keeps_contact
         self._truth.watch(self._appeared)
         self._poll()
 
@@ -60,6 +61,9 @@ class TwoHolders:
 
     def _check(self) -> None:
         calm, holders = self._calm_since(), self._truth.where(VIP)
+        if self._keeps_contact and len(holders) > 1:
+            text = f"{VIP} is on {' and '.join(holders)}, which have never lost contact"
+            raise InvariantError("one-holder-on-contact", text)
         if calm is None or self._is_held or len(holders) < 2:
             return
         lasted = self._loop.now - max(calm, self._held_at)

@@ -8,9 +8,10 @@ decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
 from clusterd.model.at_most_once import held_class
-from clusterd.model.exclusive import is_unleased
+from clusterd.model.exclusive import activating_operation, is_unleased
 from clusterd.model.fence_hosts import may_target
 from clusterd.model.guard_rule import GuardRule, StopStep
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import Member, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
@@ -20,6 +21,7 @@ from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.safety.timing import BOUNDS
+from clusterd.state.activity import is_active
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
@@ -64,6 +66,16 @@ def unleased_resources(state: Replicated, node: NodeName) -> frozenset[ResourceN
     return frozenset(
         held_resources(state, node).keys() - leased_resources(state, node).keys()
     )
+
+
+def started_without_quorum_on(state: Replicated, node: NodeName) -> set[ResourceName]:
+    """Return the primitives with `on-doubt: start` that `node` is known to run."""
+    return {
+        name
+        for name in started_without_quorum(state.configuration)
+        if (history := state.status.of(node, name)) is not None
+        and (activating_operation(history) or is_active(history))
+    }
 
 
 def guard_rules(state: Replicated, node: NodeName) -> dict[ResourceName, GuardRule]:

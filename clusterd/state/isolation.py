@@ -143,7 +143,7 @@ def report_isolation(
     if not command.seconds:
         return state, Accepted(index=state.index)
     text = f"{node} managed resources without quorum for {command.seconds:.1f} s"
-    cause = "it heard no other node, and they have `on-doubt: start`"
+    cause = "it was cut off or evicted, and they have `on-doubt: start`"
     return accept(state, entry("isolated", text, command.wall, node=node, cause=cause))
 
 

@@ -21,7 +21,7 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.formats import FORMAT_2, FORMAT_3, with_format
-from clusterd.state.held_resources import held_resources
+from clusterd.state.held_resources import held_resources, started_without_quorum_on
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.join_claims import check_remote_address
 from clusterd.state.kills import record_session_kills, with_killed
@@ -135,7 +135,10 @@ def _check_removable(
     state: Replicated, member: Member, kept: tuple[Member, ...]
 ) -> Refused | None:
     """Refuse to remove a node that may run resources or is needed for quorum."""
-    held = sorted(held_resources(state, member.name))
+    name = member.name
+    held = sorted(
+        {*held_resources(state, name), *started_without_quorum_on(state, name)}
+    )
     if held:
         return not_safe(
             f"{member.name} may still be running {', '.join(held)}",

@@ -7,6 +7,7 @@ from clusterd.model.isolation import started_without_quorum, starts_all_without_
 from clusterd.model.membership import MemberState
 from clusterd.state.documents import ProblemDocument, WaitDocument
 from clusterd.state.held_resources import held_resources
+from clusterd.state.isolation import has_exit_bans
 from clusterd.state.local_view import RECOVER_HINT, LocalView, TakeoverView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.pair import is_pair
@@ -80,6 +81,8 @@ def survivor_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDo
         names = abbreviate(sorted(started_without_quorum(state.configuration)))
         text = f"{local.node} manages {names} without quorum"
         cause = "another node that it does not hear may run them too"
+        if has_exit_bans(local.isolated, local.node):
+            cause = "it stops them, because it is evicted or its daemon is exiting"
         yield problem("isolated", "warning", what, text, cause)
     is_surviving = local.takeover is not None and local.lease_valid
     if is_surviving and (held := sorted(held_resources(state, local.node))):

@@ -45,6 +45,8 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         idle_voters=renew.idle_voters,
         idle_peers=renew.idle_peers,
         tiebreaker=_tiebreaker_to_wire(renew.tiebreaker),
+        evicted=renew.evicted,
+        has_stopped_unleased=renew.has_stopped_unleased,
     )
 
 
@@ -76,6 +78,8 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         idle_voters=tuple(wire.idle_voters),
         idle_peers=tuple(map(NodeName, wire.idle_peers)),
         tiebreaker=_tiebreaker_from_wire(wire),
+        evicted=tuple(map(NodeName, wire.evicted)),
+        has_stopped_unleased=wire.has_stopped_unleased,
     )
 
 

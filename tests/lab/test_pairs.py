@@ -14,6 +14,7 @@ import yaml
 
 from scripts.lab.address_observer import AddressObserver
 from scripts.lab.cluster import DAEMON, ROOT, Cluster
+from scripts.lab.faults import GUARD
 from scripts.lab.host import Host
 from scripts.lab.switch import paths_among
 from scripts.lab.testbed import boot_now
@@ -199,6 +200,19 @@ def test_imported_pair_fails_over_within_5_s_of_a_power_cut(pair: Pair, imported
 
     assert outage(pair.traffic.since(began)).seconds < 5.0
     assert "isolated" in pair.problems(idle)
+
+
+def test_imported_pair_keeps_its_holder_beside_a_hung_guard(pair: Pair, imported):
+    cluster, (holder, _) = pair.cluster, pair.configure(imported)
+    began, guards = boot_now(), set(holder.pids(GUARD))
+
+    holder.send_signal(signal.SIGSTOP, GUARD)
+    pair.wait("a new guard", lambda: set(holder.pids(GUARD)) - guards)
+    time.sleep(PAST_THE_LEASE)
+    pair.await_both_votes()
+
+    assert "its lease ended" in cluster.ctl(holder, "history").stdout
+    pair.assert_uninterrupted(began)
 
 
 def test_imported_pair_has_one_holder_within_2_s_of_contact(pair: Pair, imported):

@@ -63,6 +63,7 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
                 ("waits-from-last-ack", "at-most-one"),
                 ("renews-despite-tiebreaker", "at-most-one"),
                 ("hides-its-isolation", "one-holder-on-contact"),
+                ("claims-to-have-stopped", "one-holder-on-contact"),
             )
         ),
         ("drains-for-ever", {"held-stop-ends"}),

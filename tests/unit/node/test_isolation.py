@@ -3,8 +3,10 @@
 import pytest
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
-from clusterd.node.inputs import RemovalReported
-from clusterd.state.command import Configure, SetAttributes
+from clusterd.model.membership import MemberState
+from clusterd.model.status import Hold, HoldKind
+from clusterd.node.inputs import RaftReceived, RemovalReported
+from clusterd.state.command import Configure, RemoveMember, SetAttributes, SetHold
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.configured import loaded, running
 from tests.unit.node.harness import N1, N2, N3, WALL
@@ -222,3 +224,87 @@ def test_node_whose_link_returns_first_listens_for_its_peer(is_peer_up):
     world.split = False
     world.run(5.0)
     assert world.holders() == [N2 if is_peer_up else N1]
+
+
+THREE = "nodes: {n1: {}, n2: {}, n3: {}}\n"
+
+
+def evict_with_contact(world, node, *, is_guard_frozen):
+    """End the node's session as a restarted guard does, and forbid two holders."""
+
+    def check():
+        assert len(world.holders()) <= 1
+
+    world.watch = check
+    world.computers[node].is_guard_frozen = is_guard_frozen
+    world.release(node, world.state(node).member(node).session)
+    world.until(lambda: not is_online(world, node), 1.0)
+
+
+def is_online(world, node):
+    return world.state(world.leader()).member(node).state is MemberState.ONLINE
+
+
+@EITHER
+def test_evicted_node_that_is_readmitted_keeps_the_resources(holder):
+    world = pair(SITE % holder)
+    forget_calls(world)
+    evict_with_contact(world, holder, is_guard_frozen=False)
+    world.run(15.0)
+    assert is_online(world, holder)
+    assert world.holders() == [holder]
+    calls = {*changes(world, N1), *changes(world, N2)}
+    assert calls.isdisjoint({"stop vip", "start vip", "stop web", "start web"})
+
+
+@EITHER
+def test_node_that_stays_evicted_stops_the_resources_before_they_move(holder):
+    world = pair(SITE % holder)
+    evict_with_contact(world, holder, is_guard_frozen=True)
+    world.run(5.0)
+    assert world.holders() == [holder]
+    world.until(lambda: not world.holders(), 3.0)
+    world.until(lambda: world.holders() == [other(holder)], 1.0)
+    assert "it is evicted" in problems(world, holder)["isolated"]["cause"]
+    world.computers[holder].is_guard_frozen = False
+    world.run(10.0)
+    assert is_online(world, holder)
+    assert len(world.holders()) == 1
+    assert problems(world, holder).keys() == {"no-failover"}
+
+
+@EITHER
+def test_node_that_has_given_them_up_starts_them_when_its_peer_fails(holder):
+    world = pair(SITE % holder)
+    evict_with_contact(world, holder, is_guard_frozen=True)
+    world.until(lambda: world.holders() == [other(holder)], 9.0)
+    power_off(world, other(holder))
+    world.until(lambda: world.holders() == [holder], 4.0)
+
+
+def test_resources_move_at_once_if_the_evicted_node_goes_silent():
+    world = running(THREE + SITE % N3)
+    evict_with_contact(world, N3, is_guard_frozen=True)
+    power_off(world, N3)
+    world.until(world.holders, world.timing.loss + world.timing.heartbeat)
+
+
+def test_node_without_the_log_learns_of_its_eviction_from_the_heartbeats():
+    world = running(THREE + SITE % N3)
+    world.passes = lambda one, two, event: (
+        not (N3 in (one, two) and isinstance(event, RaftReceived))
+    )
+    evict_with_contact(world, N3, is_guard_frozen=False)
+    world.until(lambda: world.holders() in ([N1], [N2]), 3 * world.timing.lease)
+
+
+def test_holder_is_removed_only_when_it_has_stopped_the_resources():
+    world = pair(SITE % N2)
+    reply = world.request(N1, RemoveMember(node=N2, wall=WALL))
+    assert isinstance(reply, Refused)
+    assert "may still be running vip, web" in reply.text
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
+    world.run(1.0)
+    assert isinstance(world.request(N1, RemoveMember(node=N2, wall=WALL)), Accepted)
+    world.run(1.0)
+    assert "isolated" not in {each.kind for each in world.state(N1).history}

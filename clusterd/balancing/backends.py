@@ -178,9 +178,5 @@ def _server_options(pool: Pool, member: PoolMember, site: Site) -> list[str]:
     if (check := pool.check) is not None:
         interval = duration(check.interval)
         options.append(f"check inter {interval} fall {check.fall} rise {check.rise}")
-        # With either, HAProxy checks without TLS and without the PROXY header.
-        if member.check_address not in ("", member.address):
-            options.append(f"addr {member.check_address}")
-        if (port := member.check_port or check.port) not in (0, member.port):
-            options.append(f"port {port}")
+        options += tls.check_endpoint(pool, member)
     return options

@@ -37,6 +37,7 @@ def bind_options(file: ConfigFile, listener: Listener, site: Site) -> list[str]:
 def server_options(pool: Pool, member: PoolMember, site: Site) -> list[str]:
     """Return a member's options for TLS and HTTP/2, for traffic and for checks."""
     tls, options = pool.member_tls, ["proto h2"] if pool.http2 else []
+    options += _check_protocol(pool, member)
     if not uses_tls(pool):
         return options
     name = tls.name or member.host_name
@@ -53,6 +54,32 @@ def server_options(pool: Pool, member: PoolMember, site: Site) -> list[str]:
         name = name or ("" if pool.member_ca else check.host.partition(":")[0])
         options += [f"check-sni {quote(name)}"] if name else []
     return options
+
+
+def _check_protocol(pool: Pool, member: PoolMember) -> list[str]:
+    """Return the options with which an HTTP check speaks what its port expects."""
+    check = pool.check
+    if check is None or not check.path:
+        return []
+    is_elsewhere = bool(check_endpoint(pool, member))
+    has_tls = pool.has_tls and not is_elsewhere if check.tls is None else check.tls
+    if pool.http2:  # Another port is usually an ordinary status page.
+        return ["check-proto h1", *["check-alpn http/1.1"] * has_tls] * is_elsewhere
+    # Otherwise the check offers the traffic's protocols, and then speaks HTTP/1.1.
+    alpn = pool.member_tls.options.alpn
+    return [f"check-alpn {quote(','.join(alpn))}"] * (has_tls and "h2" in alpn)
+
+
+def check_endpoint(pool: Pool, member: PoolMember) -> list[str]:
+    """Return the options of a check that goes to another address or port.
+
+    With either, HAProxy checks without TLS and without the PROXY header.
+    """
+    options = []
+    if member.check_address not in ("", member.address):
+        options.append(f"addr {member.check_address}")
+    port = member.check_port or (pool.check.port if pool.check else 0)
+    return options if port in (0, member.port) else [*options, f"port {port}"]
 
 
 def add_server_defaults(file: ConfigFile) -> None:

@@ -4,6 +4,7 @@ All tests share one HAProxy, with a listener for each setting.
 """
 
 import http.client
+import json
 import queue
 import socket
 import ssl
@@ -99,6 +100,19 @@ elsewhere:
     - {address: $a, check-address: 127.0.0.2, check-port: $sick_port}
     - {address: $b}
 grpc: {members: [$grpc], tls: secret:site, alpn: h2, http2: true}
+negotiated:
+  members: [$modern]
+  member-tls: {verify: false, alpn: [h2, http/1.1]}
+  check: $http
+status-port:
+  members: [{address: $grpc, check-port: $a_port}]
+  http2: true
+  check: $http
+status-port-tls:
+  members: [{address: $grpc, check-port: $named_port}]
+  http2: true
+  member-tls: {verify: false}
+  check: {path: /health, tls: true, interval: 1s}
 grpc-clear: {pool: grpc}
 slow-member: {members: [$b], timeouts: {member: 50ms}}
 slow-client: {members: [$b], timeouts: {request: 50ms}}
@@ -160,6 +174,7 @@ def rig():
             **{f"{e.name}_port": stack.enter_context(e).server_port for e in members},
             **{each.name: each.label for each in members},
             "many": ", ".join(f"secret:{each}" for each in many),
+            "modern": f"{proxy.ip}:8003",
             "http": "{path: /health, interval: 1s}",
             "grpc": f"127.0.0.1:{stack.enter_context(echo_server('127.0.0.1:0'))}",
         }
@@ -177,7 +192,10 @@ def rig():
         (balancer,) = loaded.configuration.load_balancers
         spec = proxy.spec(balancer.listeners, balancer.pools)
         # The daemon resolves DNS names.
-        servers = (replace(each, address="127.0.0.1") for each in spec.servers)
+        servers = (
+            each if each.address == proxy.ip else replace(each, address="127.0.0.1")
+            for each in spec.servers
+        )
         spec = replace(spec, servers=tuple(servers))
         proxy.run("start", spec)
         yield Rig(proxy, ports, spec)
@@ -378,3 +396,12 @@ def test_each_timeout_applies_alone(rig):
     with closing(rig.proxy.connect(rig.ports["slow-client"])) as connection:
         connection.sock.sendall(b"GET / HTTP/1.1\r\n")
         assert connection.sock.recv(12) == b"HTTP/1.1 408"
+
+
+@pytest.mark.parametrize("pool", ["negotiated", "status-port", "status-port-tls"])
+def test_http_check_passes_for_a_member_with_http2(rig, pool):
+    def has_passed():
+        rows = json.loads(rig.proxy.run("statistics"))["rows"]
+        return any((e["proxy"], e["reason"]) == (pool, "HTTP 200") for e in rows)
+
+    wait_until("a successful check", has_passed)

@@ -177,6 +177,7 @@ def _proxy(
         "version": report.version,
         "error": report.error,
         "trouble": "" if statistics is None else statistics.trouble,
+        "old_workers": 0 if statistics is None else statistics.old_workers,
     }
 
 

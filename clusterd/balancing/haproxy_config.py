@@ -9,6 +9,8 @@ from clusterd.model.proxy import ProxyServer, ProxySpec
 
 _DESCRIPTORS = 65536
 """HAProxy derives `maxconn` from the lower of this and the hard limit of open files."""
+_RELOADS_MAX = 50
+"""Reloads that an old worker survives. HAProxy has this default only from 3.3 on."""
 
 
 def render(spec: ProxySpec, site: Site | None = None) -> ConfigFile:
@@ -45,6 +47,7 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
     # A connection takes two descriptors.
     declared = 2 * sum(each.max_connections for each in balancer.listeners)
     file.add(f"fd-hard-limit {min(_DESCRIPTORS + declared, 2**30)}")
+    file.add(f"mworker-max-reloads {_RELOADS_MAX}")
     if site.hard_stop_after:
         file.add(f"hard-stop-after {duration(site.hard_stop_after)}")
     file.add(f"server-state-file {quote(site.server_state)}")

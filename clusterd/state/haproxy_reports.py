@@ -66,6 +66,8 @@ class ProxyStatistics:
     certificates: Mapping[str, float] = field(default_factory=dict)
     """The Unix time at which each loaded certificate expires, by secret name."""
     trouble: str = ""
+    old_workers: int = 0
+    """Those of earlier reloads; 0 before log format 4."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,7 @@
 """The HAProxy agent's `start`, `sync`, `check` and `stop` for a declared balancer."""
 
 import http.client
+import json
 import os
 import re
 import shutil
@@ -155,6 +156,27 @@ def test_old_worker_follows_modes_and_members_of_the_current_one(
     ]
     assert lost == SyncResult()
     assert slow.sock.recv(12) in (b"", b"HTTP/1.1 502")
+
+
+def test_old_workers_are_counted_and_end_after_some_reloads(
+    proxy: Proxy, a: Member
+) -> None:
+    def old_workers() -> int:
+        extra = {**proxy.resource.extra, "OCF_RESKEY_CRM_meta_workers": "true"}
+        outcome = replace(proxy.resource, extra=extra).run("statistics")
+        return json.loads(outcome.stdout).get("old_workers")
+
+    options = {"raw": RawLines(global_=("mworker-max-reloads 2",)), **SINGLE}
+    proxy.run("start", spec_of(proxy, {a: READY}, **options))
+    held = []
+    for number in range(3):
+        held.append(proxy.connect(PORT))
+        ask(held[-1])
+        proxy.sync(spec_of(proxy, {a: READY}, timeout=90.0 + number, **options))
+
+    wait_until("the oldest worker to end", lambda: old_workers() == 2)
+    assert held[0].sock.recv(1) == b""
+    assert [ask(each).member for each in held[1:]] == ["a", "a"]
 
 
 @pytest.mark.long

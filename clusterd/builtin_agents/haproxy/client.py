@@ -111,16 +111,11 @@ class HAProxyClient:
 
 def parse_workers(text: str) -> tuple[int, int]:
     """Read the master's `show proc`: failed reloads in a row, and old workers."""
-    failed, old, in_old = 0, 0, False
-    for line in text.splitlines():
-        words = line.split()
-        if line.startswith("#"):
-            in_old = line.strip() == "# old workers"
-        elif words[1:2] == ["master"] and "[failed:" in words:
+    failed = 0
+    for words in map(str.split, text.splitlines()):
+        if words[1:2] == ["master"] and "[failed:" in words:
             failed = int(words[words.index("[failed:") + 1].rstrip("]"))
-        elif words[1:2] == ["worker"] and in_old:
-            old += 1
-    return failed, old
+    return failed, len(old_worker_pids(text))
 
 
 def parse_statistics(text: str) -> "list[Line]":
@@ -178,6 +173,12 @@ def hint_for(said: str) -> str:
     """Return a hint to append to a known error message; otherwise empty."""
     known = (text for sign, text in _HINTS.items() if sign in said.lower())
     return "".join(f"; {text}" for text in known)
+
+
+def old_worker_pids(listing: str) -> list[str]:
+    """Return the workers of earlier reloads in the output of `show proc`."""
+    rows = [line.split() for line in listing.partition("# old workers")[2].splitlines()]
+    return [row[0] for row in rows if row[1:2] == ["worker"]]
 
 
 def describe_error(fault: Exception) -> str:

@@ -9,8 +9,13 @@ import csv
 import json
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 
-from clusterd.builtin_agents.haproxy.client import describe_error, query_socket
+from clusterd.builtin_agents.haproxy.client import (
+    describe_error,
+    old_worker_pids,
+    query_socket,
+)
 from clusterd.ocf.faults import Failed
 
 _FRONTENDS_AND_SERVERS = "show stat -1 5 -1"
@@ -32,20 +37,27 @@ _SECRET_SUFFIX = ".pem"  # noqa: S105  # See `balancing.site.secret_file`.
 _MONTHS = "JanFebMarAprMayJunJulAugSepOctNovDec"
 
 
-def read_statistics(admin: str, seconds: float) -> str:
-    """Query the admin socket for at most `seconds`; return JSON. Raises Failed."""
+def read_statistics(admin: str, seconds: float, master: str = "") -> str:
+    """Query the admin socket for at most `seconds`; return JSON. Raises Failed.
+
+    With the `master` socket, the old workers are counted too.
+    """
     until = time.monotonic() + seconds
 
-    def ask(command: str) -> str:
+    def ask(command: str, path: str = admin) -> str:
         left = max(0.01, until - time.monotonic())
-        return query_socket(admin, f"{command}\n", left)
+        return query_socket(path, f"{command}\n", left)
 
     try:
         rows = parse_rows(ask(_FRONTENDS_AND_SERVERS))
         certificates = dict(_certificates(ask))
     except (OSError, ValueError) as error:
         raise Failed(f"HAProxy does not respond: {describe_error(error)}") from None
-    return json.dumps({"rows": rows, "certificates": certificates})
+    found: dict[str, object] = {"rows": rows, "certificates": certificates}
+    if master:
+        with suppress(OSError):  # The master does not respond during a reload.
+            found["old_workers"] = len(old_worker_pids(ask("show proc", master)))
+    return json.dumps(found)
 
 
 def parse_rows(text: str) -> list[dict[str, str | int]]:

@@ -10,7 +10,11 @@ from collections.abc import Collection, Iterator, Sequence
 
 from clusterd.balancing.modes import ServerStatus
 from clusterd.balancing.site import VERSION_VARIABLE
-from clusterd.builtin_agents.haproxy.client import describe_error, query_socket
+from clusterd.builtin_agents.haproxy.client import (
+    describe_error,
+    old_worker_pids,
+    query_socket,
+)
 from clusterd.ocf.faults import Failed
 
 CURRENT = ""
@@ -67,9 +71,7 @@ class Workers:
 
     def old(self) -> list[str]:
         """Return the pids of the workers of earlier reloads."""
-        listing = self._query(self._master, "show proc").partition("# old workers")[2]
-        rows = [line.split() for line in listing.splitlines()]
-        return [row[0] for row in rows if row[1:2] == ["worker"]]
+        return old_worker_pids(self._query(self._master, "show proc"))
 
     def await_handover(self) -> None:
         """Wait until no old worker accepts connections, on the admin socket either."""

@@ -138,6 +138,10 @@ def _heading(document: LoadBalancerDocument) -> Iterator[Line]:
         seen_by = document["seen_by"]
         view = f" Health and traffic (since the last reload) are from {seen_by}."
         yield line(f"Proxies on {nodes}.{view if seen_by else ''}")
+    for each in document["proxies"]:
+        if count := each.get("old_workers"):  # Daemons before 0.4.0 omit it.
+            workers = count_noun(count, "old worker")
+            yield line(f"{each['node']} has {workers} with open connections.")
     if document["state"] == "stopped" or document["holder"] is None:
         yield line(f"Not serving traffic; see: clusterctl explain {_address(document)}")
     for note in proxy_notes(document):

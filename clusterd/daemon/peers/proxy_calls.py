@@ -23,6 +23,7 @@ from clusterd.model.proxy import ProxyProblem
 from clusterd.model.status import Operation
 from clusterd.net.errors import CertificateError
 from clusterd.node.load_balancers.proxy import proxy_call
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.haproxy_reports import (
     Balancer,
     ProxyCheck,
@@ -101,6 +102,8 @@ class ProxyCalls:
             started = None if found is None else proxy_call(state, found[0], node)
             if started is None:
                 return ProxyStatistics(trouble="HAProxy is not running")
+            # An older daemon cannot read their number.
+            workers = {"workers": "true"} if state.format >= FORMAT_4 else {}
             try:
                 with self._scratch_directory() as directory:
                     file = Path(directory, "statistics.json")
@@ -108,7 +111,7 @@ class ProxyCalls:
                         started,
                         operation="statistics",
                         timeout=AGENT_TIMEOUT,
-                        meta={**started.meta, "output": str(file)},
+                        meta={**started.meta, **workers, "output": str(file)},
                     )
                     await self._engine.proxies.call(call)
                     data = await asyncio.to_thread(file.read_bytes)

@@ -90,12 +90,14 @@ class ProxyDocument(TypedDict):
     """A running proxy; `version` is the configuration that it serves, 0 if unknown.
 
     `error` is why it is not up to date. `trouble` is why it sent no statistics.
+    `old_workers` are those of earlier reloads that still have connections.
     """
 
     node: str
     version: int
     error: str
     trouble: str
+    old_workers: int
 
 
 class BalancerAddressDocument(TypedDict):

@@ -41,3 +41,11 @@ def pool_failures(spec: ProxySpec, down: Collection[str]) -> dict[str, PoolFailu
         )
         for pool in sorted(failing, key=lambda each: each in serving)[:POOLS_MAX]
     }
+
+
+def unresolved_pools(spec: ProxySpec, names: Collection[str]) -> dict[str, PoolFailure]:
+    """Return a failure for each pool whose ready servers all have these host names."""
+    ready = [each for each in spec.servers if each.mode is ServerMode.READY]
+    empty = {e.pool for e in ready} - {e.pool for e in ready if e.address not in names}
+    failure = PoolFailure(servers=(), count=0, is_total=True)
+    return dict.fromkeys(sorted(empty)[:POOLS_MAX], failure)

@@ -23,6 +23,7 @@ from clusterd.api.web_server import WebServer
 from clusterd.daemon import journal
 from clusterd.daemon.api_backend import DaemonBackend
 from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.event_loop import EventLoop
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.membership.startup import UnusableDataError
@@ -115,7 +116,8 @@ def _run(options: argparse.Namespace, handover: Handover) -> None:
         for directory in (paths.data, paths.run):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         try:
-            sys.exit(asyncio.run(_serve_until_exit(paths, options, handover)))
+            with asyncio.Runner(loop_factory=EventLoop) as runner:
+                sys.exit(runner.run(_serve_until_exit(paths, options, handover)))
         finally:
             signal.alarm(0)  # Cancel `_exit_after`.
     except (

@@ -48,7 +48,10 @@ class DrainHold:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PoolFailure:
-    """The ready servers of one pool that fail their health check."""
+    """The ready servers of one pool that fail their health check.
+
+    There are none if the proxy lacks all servers, because their names do not resolve.
+    """
 
     servers: tuple[str, ...]
     """The first few of them."""
@@ -77,6 +80,8 @@ class ProxyReport:
     """The servers of `single` pools that fail their health check."""
     failures: Mapping[str, PoolFailure] = field(default_factory=dict)
     """The failed checks of the other pools, by pool. Only `status` uses them."""
+    stale_names: tuple[str, ...] = ()
+    """Some host names that no longer resolve, and keep their address (format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -160,7 +160,8 @@ class ProxySynced:
     """The outcome of `SyncProxy`, which is always reported, at worst as a timeout.
 
     `result` is None if there was no call, or if writing or calling failed (`error`).
-    `unresolved` has the host names whose servers and peers were left out.
+    `unresolved` has the host names whose servers and peers were left out, and `stale`
+    those that keep their last address.
     `cookie_key` is the one that this node derives from its CA.
     """
 
@@ -168,6 +169,7 @@ class ProxySynced:
     result: SyncResult | None = None
     error: str = ""
     unresolved: tuple[str, ...] = ()
+    stale: tuple[str, ...] = ()
     cookie_key: str = ""
 
 

@@ -79,6 +79,7 @@ ProblemKind = Literal[
     "pool-unavailable",
     "pool-degraded",
     "server-without-address",
+    "server-name-unresolved",
 ]
 
 

@@ -29,6 +29,7 @@ from clusterd.state.load_balancers.servers import (
 )
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.load_balancers.writers import failing_servers
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
@@ -82,6 +83,7 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
     found = proxy_errors(state)
     for balancer, known in _balancers(state):
         found += _unusable_addresses(state, balancer, known)
+        found += _stale_names(known)
         if not proxy_nodes(state, balancer, known):
             continue  # It is disabled, or its resources have the problem.
         failing = failing_servers(state, balancer, known)
@@ -143,6 +145,8 @@ def _pool_failures(
 
 def _describe(failure: PoolFailure) -> str:
     listed = ", ".join(failure.servers)
+    if not listed:
+        return "the node with the address cannot resolve the name of any member"
     if failure.count == 1:
         return f"{listed} fails its health check"
     more = failure.count - len(failure.servers)
@@ -200,6 +204,23 @@ def _unusable_addresses(
                 f"the node attribute {attribute} {how}",
                 f"clusterctl node attr set {node} {attribute} IP",
             )
+
+
+def _stale_names(known: BalancerState) -> Iterator[ProblemDocument]:
+    stale = {
+        n: e.stale_names for n, e in sorted(known.reports.items()) if e.stale_names
+    }
+    if not stale:
+        return
+    nodes, names = list(stale), sorted({e for each in stale.values() for e in each})
+    yield problem(
+        "server-name-unresolved",
+        "warning",
+        known.name,
+        f"{abbreviate(nodes)} can no longer resolve {abbreviate(names)}",
+        f"{known.name} keeps using the last known address there",
+        f"on {nodes[0]}: getent hosts {stale[nodes[0]][0]}",
+    )
 
 
 def _unserved(balancer: LoadBalancer, pool: Pool, cause: str) -> ProblemDocument:

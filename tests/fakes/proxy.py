@@ -29,6 +29,8 @@ class FakeProxy:
     """Why the agent fails."""
     silent: set[str] = field(default_factory=set)
     """The actions that take no effect and whose result is not delivered."""
+    unresolved: tuple[str, ...] = ()
+    stale: tuple[str, ...] = ()
     cookie_key: str = "from the first CA"
     gated: set[str] = field(default_factory=set)
     calls: list[str] = field(default_factory=list)
@@ -66,7 +68,13 @@ class FakeProxy:
             down=tuple(sorted(e for e in self.down if e.partition("/")[0] in single)),
             failures=pool_failures(spec, self.down),
         )
-        return ProxySynced(balancer=name, result=result, cookie_key=self.cookie_key)
+        return ProxySynced(
+            balancer=name,
+            result=result,
+            unresolved=self.unresolved,
+            stale=self.stale,
+            cookie_key=self.cookie_key,
+        )
 
     def gate(self, effect: CallGate) -> GateCalled | None:
         """Close or open the gate."""

@@ -5,8 +5,6 @@ Writes one file per load balancer with its desired state, and calls the agent.
 
 import asyncio
 import json
-import math
-import socket
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -14,6 +12,7 @@ from pathlib import Path
 
 from clusterd.agents.ocf import exit_reason
 from clusterd.balancing.site import derive_cookie_key
+from clusterd.daemon.engine.host_resolver import HostResolver, Resolved
 from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
 from clusterd.host.directory_watch import DirectoryWatch
@@ -35,16 +34,11 @@ from clusterd.node.inputs import (
     ProxySpecFound,
     ProxySynced,
 )
-from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.wire.codec import Codec
 from clusterd.wire.errors import DecodingError
 
 RUNNER_GRACE = 1.0
 """Seconds beyond an agent's timeout after which a silent runner is given up."""
-RESOLVE_TIMEOUT = 1.0
-"""Seconds that a sync waits for the resolver."""
-RETRY_AFTER = 10.0
-"""Seconds before a member's name, or one that did not resolve, is looked up again."""
 
 _SPEC = Codec[ProxySpec](ProxySpec)
 _RESULT = Codec[SyncResult](SyncResult)
@@ -68,12 +62,14 @@ class ProxyAdapter:
         self._call_agent = call_agent
         self._feed = feed
         self._log = log
-        self._hosts = HostResolver(paths.balancers / ".hosts")
+        self._hosts = HostResolver(paths.balancers / ".hosts", self._on_host_changed)
         self._secrets = DirectoryWatch(paths.secrets, self._on_secrets_changed)
         self._balancers: dict[ResourceName, LoadBalancer] = {}
         self._written: dict[ResourceName, ProxySpec] = {}
         """The specs whose files are complete, before their hosts were resolved."""
-        self._ca_changes = 0
+        self._with_names: set[ResourceName] = set()
+        self._changes = 0
+        """Counts the changes of the CA and of resolved addresses."""
         self._errors: dict[ResourceName, str] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -85,14 +81,21 @@ class ProxyAdapter:
     def close(self) -> None:
         """Cancel the calls in progress and stop watching; the files stay."""
         self._secrets.close()
+        self._hosts.close()
         for task in self._tasks:
             task.cancel()
 
     def on_ca_changed(self) -> None:
         """Derive the peer certificates again."""
-        self._ca_changes += 1
-        self._written.clear()
-        for name in list(self._balancers):
+        self._write_again(list(self._balancers))
+
+    def _on_host_changed(self) -> None:
+        self._write_again(sorted(self._with_names))
+
+    def _write_again(self, names: list[ResourceName]) -> None:
+        self._changes += 1
+        for name in names:
+            self._written.pop(name, None)
             self._feed(ProxyFilesChanged(balancer=name))
 
     def perform(self, effect: SyncProxy | CallGate | RemoveProxySpec) -> None:
@@ -105,6 +108,7 @@ class ProxyAdapter:
             case RemoveProxySpec(balancer=name):
                 for known in (self._balancers, self._written, self._errors):
                     known.pop(name, None)
+                self._with_names.discard(name)
                 for file in (self._spec_file(name), self._certificate_file(name)):
                     with suppress(OSError):
                         file.unlink()
@@ -119,9 +123,11 @@ class ProxyAdapter:
         self._balancers[name] = effect.spec.balancer
         synced = ProxySynced(balancer=name)
         try:
-            unresolved = await self._write(effect.spec)
+            names = await self._write(effect.spec)
             key = derive_cookie_key(name, self._certificate_file(name).read_text())
-            synced = replace(synced, unresolved=unresolved, cookie_key=key)
+            synced = replace(
+                synced, unresolved=names.missing, stale=names.stale, cookie_key=key
+            )
             if effect.call is not None:
                 output = await self.call(effect.call)
                 synced = replace(synced, result=_RESULT.decode(output.encode()))
@@ -136,28 +142,32 @@ class ProxyAdapter:
         self._errors[name] = synced.error
         self._feed(synced)
 
-    async def _write(self, wanted: ProxySpec) -> tuple[str, ...]:
-        """Write the spec unless it is there; return the unresolved host names."""
+    async def _write(self, wanted: ProxySpec) -> Resolved:
+        """Write the spec unless it is there."""
         balancer, name = wanted.balancer, wanted.balancer.name
         if self._written.get(name) is wanted and self._spec_file(name).exists():
-            return ()
+            return Resolved(wanted)
         self._paths.balancers.mkdir(mode=0o700, exist_ok=True)
         if balancer.secrets:
             try:
                 self._secrets.start()
             except OSError as error:
                 self._warn(name, f"cannot watch secret files for changes: {error}")
-        spec, unresolved = await self._hosts.resolve(wanted)
+        resolved = await self._hosts.resolve(wanted)
+        if resolved.spec is not wanted:
+            self._with_names.add(name)
         certificate = str(self._certificate_file(name))
         spec = replace(
-            spec, peer_certificate=certificate, secrets=str(self._paths.secrets)
+            resolved.spec,
+            peer_certificate=certificate,
+            secrets=str(self._paths.secrets),
         )
-        ca_changes = self._ca_changes
+        changes = self._changes
         await asyncio.to_thread(self._write_files, spec, self._spec_file(name))
-        is_final = not unresolved and not balancer.has_host_names
-        if is_final and ca_changes == self._ca_changes:
+        is_final = not resolved.missing and not balancer.has_host_names
+        if is_final and changes == self._changes:
             self._written[name] = wanted
-        return unresolved
+        return resolved
 
     async def write_draft(
         self, wanted: ProxySpec, values: Mapping[str, str], directory: Path
@@ -167,7 +177,7 @@ class ProxyAdapter:
         `values` take the place of this node's secrets of these names.
         Raises OSError or CertificateError.
         """
-        spec, _ = await self._hosts.resolve(wanted)
+        spec = (await self._hosts.resolve(wanted)).spec
         certificate, file = directory / "peer.pem", directory / "spec.json"
         secrets = directory / "secrets" if values else self._paths.secrets
         if values:
@@ -251,70 +261,3 @@ def _write_if_changed(file: Path, content: bytes) -> None:
         if file.read_bytes() == content:
             return
     write_atomically(file, content, durable=False)
-
-
-class HostResolver:
-    """Resolves host names for haproxy.cfg: a node's once, and a member's regularly.
-
-    The results are saved and never expire, so a resolver that is down does not take
-    servers out of their pools.
-    """
-
-    def __init__(self, file: Path) -> None:
-        self._file = file
-        self._known: dict[str, str] = {}
-        self._next_lookup: dict[str, float] = {}
-        with suppress(OSError, ValueError):
-            self._known = dict(json.loads(file.read_bytes()))
-
-    async def resolve(self, spec: ProxySpec) -> tuple[ProxySpec, tuple[str, ...]]:
-        """Return the spec with IP addresses only, and the names that it lacks.
-
-        Raises OSError.
-        """
-        pools = {each.name: each for each in spec.balancer.pools}
-        members = {e.host_name for p in pools.values() for e in p.members} - {""}
-        hosts = {
-            each.address
-            for each in spec.servers
-            if pools[each.pool].members[each.member].resource is not None
-        }
-        names = {e for e in (*hosts, *spec.peers.values()) if not canonical_ip(e)}
-        names |= members
-        if not names:
-            return spec, ()
-        before = dict(self._known)
-        await asyncio.gather(
-            *(
-                self._look_up(e, RETRY_AFTER if e in members else math.inf)
-                for e in names
-            )
-        )
-        known = self._known
-        if known != before:
-            write_atomically(self._file, json.dumps(known).encode(), durable=False)
-        missing = names - known.keys()
-        servers = tuple(
-            replace(each, address=known[each.address])
-            if each.address in names
-            else each
-            for each in spec.servers
-            if each.address not in missing
-        )
-        peers = {n: known.get(e, e) for n, e in spec.peers.items() if e not in missing}
-        return replace(spec, servers=servers, peers=peers), tuple(sorted(missing))
-
-    async def _look_up(self, name: str, valid_for: float) -> None:
-        loop = asyncio.get_running_loop()
-        if loop.time() < self._next_lookup.get(name, 0.0):
-            return
-        found: list[str] = []
-        with suppress(OSError, UnicodeError):  # This includes TimeoutError.
-            async with asyncio.timeout(RESOLVE_TIMEOUT):
-                infos = await loop.getaddrinfo(name, None, type=socket.SOCK_STREAM)
-            found = [ip for each in infos if (ip := canonical_ip(str(each[4][0])))]
-        if found and self._known.get(name) not in found:
-            # All nodes should choose alike, because a cookie depends on the address.
-            alike = (each for each in found if (":" in each) == (":" in found[0]))
-            self._known[name] = min(alike)
-        self._next_lookup[name] = loop.time() + (valid_for if found else RETRY_AFTER)

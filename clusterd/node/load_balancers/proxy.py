@@ -6,6 +6,7 @@ servers that are still busy and the failed health checks.
 
 from dataclasses import dataclass, replace
 
+from clusterd.balancing.failures import SERVERS_MAX, unresolved_pools
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.names import NodeName
@@ -14,7 +15,7 @@ from clusterd.model.status import Operation
 from clusterd.node.effects import SyncProxy
 from clusterd.node.inputs import ProxySynced
 from clusterd.node.load_balancers.failures import FailureFilter
-from clusterd.state.formats import FORMAT_3
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
@@ -51,8 +52,11 @@ class _Goal:
     version: int
     started: int
     """`ServingInstance.since` of the local proxy; 0 if it cannot be called."""
+    watches_names: bool
+    """It holds the address, and has members with host names."""
     watches_checks: bool
     """It holds the address, so its health checks decide on writers and status."""
+    reports_stale_names: bool
     request: int
 
 
@@ -111,13 +115,17 @@ class ProxySyncer:
             return None
         known, old = state.balancers[balancer.name], self._goal
         proxy = running_proxy(balancer, known, self._node) if can_call else None
+        has_address = (
+            proxy is not None and address_holder(state, balancer, known) == self._node
+        )
         goal = _Goal(
             revision=known.revision,
             version=known.version,
             started=0 if proxy is None else proxy.since,
-            watches_checks=proxy is not None
-            and address_holder(state, balancer, known) == self._node
+            watches_names=has_address and balancer.has_host_names,
+            watches_checks=has_address
             and any(each.check is not None for each in balancer.pools),
+            reports_stale_names=state.format >= FORMAT_4 and balancer.has_host_names,
             request=self._requested,
         )
         if goal == old and (self._sync_at is None or now < self._sync_at):
@@ -195,9 +203,12 @@ class ProxySyncer:
         failures: dict[str, PoolFailure] = {}
         if goal.watches_checks:
             is_new = old.applied != goal.revision
+            checked = {name: e for name, e in old.failures.items() if e.count}
             failures = self._filter.update(
-                old.failures, result.failures, now, has_new_spec=is_new
+                checked, result.failures, now, has_new_spec=is_new
             )
+        if goal.watches_names:
+            failures |= unresolved_pools(spec, unresolved)
         return ProxyReport(
             started=goal.started,
             attempted=goal.revision,
@@ -207,6 +218,7 @@ class ProxySyncer:
             busy=tuple(sorted(name for name, count in result.busy.items() if count)),
             down=tuple(down),
             failures=failures,
+            stale_names=synced.stale[:SERVERS_MAX] * goal.reports_stale_names,
         )
 
     def missing_cookie_key(self, state: Replicated, balancer: LoadBalancer) -> str:

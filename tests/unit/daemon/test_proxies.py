@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.balancing.site import derive_cookie_key
-from clusterd.daemon.engine import proxies
+from clusterd.daemon.engine import host_resolver, proxies
 from clusterd.daemon.engine.proxies import ProxyAdapter
 from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
@@ -68,7 +68,9 @@ class Node:
 
     async def sync(self, spec, call=None):
         self.adapter.perform(SyncProxy(spec=spec, call=call))
-        return await self.inputs.get()
+        while isinstance(found := await self.inputs.get(), ProxyFilesChanged):
+            pass
+        return found
 
     def written(self):
         return decode(ProxySpec, (self.paths.balancers / "web.json").read_bytes())
@@ -151,29 +153,70 @@ def test_host_names_are_resolved_or_left_out(run):
     run(test)
 
 
+class NameServer:
+    """Takes the place of the event loop's resolver; it answers while `is_up` is set."""
+
+    def __init__(self, monkeypatch):
+        self.records, self.is_up = [], asyncio.Event()
+        self.is_up.set()
+        monkeypatch.setattr(host_resolver, "RETRY_AFTER", 0.0)
+        monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", self.look_up)
+
+    async def look_up(self, name, port, **_):
+        await self.is_up.wait()
+        return [(0, 0, 0, name, (each, port)) for each in self.records]
+
+
+BY_NAME = replace(
+    spec_with("app.example"),
+    peers={},
+    balancer=replace(
+        BALANCER,
+        pools=(
+            Pool(name="api", members=(PoolMember(port=80, address="app.example"),)),
+        ),
+    ),
+)
+
+
 def test_member_follows_its_dns_name_and_keeps_its_address_without_an_answer(
     run, monkeypatch
 ):
-    monkeypatch.setattr(proxies, "RETRY_AFTER", 0.0)
-    pool = Pool(name="api", members=(PoolMember(port=80, address="app.example"),))
-    spec = replace(spec_with("app.example"), peers={})
-    spec = replace(spec, balancer=replace(BALANCER, pools=(pool,)))
-    records = []
-
-    async def look_up(name, port, **_):
-        return [(0, 0, 0, name, (each, port)) for each in records]
+    monkeypatch.setattr(host_resolver, "STALE_AFTER", 0.0)
 
     async def test(node):
-        monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", look_up)
-        for records[:], expected in (
-            ([], []),
-            (["10.0.0.3", "10.0.0.2"], ["10.0.0.2"]),
-            (["10.0.0.1", "10.0.0.2"], ["10.0.0.2"]),
-            (["10.0.0.4"], ["10.0.0.4"]),
-            ([], ["10.0.0.4"]),
+        dns = NameServer(monkeypatch)
+        for dns.records, expected, is_stale in (
+            ([], [], False),
+            (["10.0.0.3", "10.0.0.2"], ["10.0.0.2"], False),
+            (["10.0.0.1", "10.0.0.2"], ["10.0.0.2"], False),
+            (["10.0.0.4"], ["10.0.0.4"], False),
+            ([], ["10.0.0.4"], True),
+            (["10.0.0.4"], ["10.0.0.4"], False),
         ):
-            await node.sync(spec)
+            await node.sync(BY_NAME)  # It begins the lookup.
+            synced = await node.sync(BY_NAME)
             assert [each.address for each in node.written().servers] == expected
+            assert bool(synced.stale) == is_stale
+
+    run(test)
+
+
+def test_late_answer_of_the_name_server_is_used(run, monkeypatch):
+    monkeypatch.setattr(host_resolver, "RESOLVE_WAIT", 0.0)
+
+    async def test(node):
+        dns = NameServer(monkeypatch)
+        for address, before in (("10.0.0.1", []), ("10.0.0.2", ["10.0.0.1"])):
+            dns.records = [address]
+            dns.is_up.clear()
+            await node.sync(BY_NAME)
+            assert [each.address for each in node.written().servers] == before
+
+            dns.is_up.set()
+            assert await node.inputs.get() == ProxyFilesChanged(balancer="web")
+            await node.sync(BY_NAME)
+            assert [each.address for each in node.written().servers] == [address]
 
     run(test)
 

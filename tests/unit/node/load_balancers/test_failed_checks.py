@@ -106,3 +106,33 @@ def test_pool_whose_check_selects_a_role_is_healthy_while_one_member_passes(algo
     down.add(B)
     cluster.world.run(6.0)
     assert [problem for problem, _ in cluster.problems()] == [UNSERVED]
+
+
+@pytest.mark.parametrize("check", ["", "\ncheck: false"])
+def test_holder_that_resolves_no_member_is_an_outage(check):
+    cluster = Cluster(
+        text(f"members: [a.example:80, b.example:80]{check}", resources="")
+    )
+    (holder,) = cluster.where("web")
+    proxy = cluster.proxy(holder)
+
+    for proxy.unresolved, health in (
+        (("a.example",), "DEGRADED"),
+        (("a.example", "b.example"), "FAILED"),
+        ((), "OK"),
+    ):
+        cluster.world.run(31.0)
+        assert cluster.status()["health"] == health
+        assert (UNSERVED in dict(cluster.problems())) == (health == "FAILED")
+
+
+def test_name_that_no_longer_resolves_is_a_warning():
+    cluster = Cluster(text("members: [a.example:80]", resources=""))
+
+    cluster.proxy("n2").stale = ("a.example",)
+    cluster.world.run(31.0)
+    assert [*dict(cluster.problems())] == ["n2 can no longer resolve a.example"]
+
+    cluster.proxy("n2").stale = ()
+    cluster.world.run(31.0)
+    assert cluster.problems() == []

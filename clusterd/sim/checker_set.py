@@ -102,6 +102,7 @@ class CheckerSet:
                     # A two-node takeover records its proof in a snapshot only.
                     state = self._codec.state_from_bytes(data)
                     self._proof.saved_state(state)
+                    self._exemptions.saved_state(state)
                     unsaved = state.index
                 case Persist(entries=entries):
                     self._saved(node, machine, entries)

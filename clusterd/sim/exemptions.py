@@ -18,7 +18,7 @@ resource of class `stop`, if the node was released by time and not by its own re
 from collections import Counter
 from collections.abc import Mapping
 
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release as ReleaseClass
@@ -41,6 +41,7 @@ class Exemptions:
         self._exclusive = exclusive
         self._promised: dict[NodeName, dict[ResourceName, ReleaseClass]] = {}
         """The classes that the log showed when each node was last lost."""
+        self._lost_sessions: dict[NodeName, int] = {}
         self._open: Counter[tuple[NodeName, ReleaseClass]] = Counter()
         self._sessions: dict[NodeName, int] = {}
         self._timed_out: set[NodeName] = set()
@@ -94,13 +95,24 @@ class Exemptions:
         if command.session != member.session:
             return
         if member.state is MemberState.LOST:
-            held = held_resources(state, node)
-            self._promised[node] = held | {promoted_role(n): r for n, r in held.items()}
+            self._note_loss(member, state)
         elif isinstance(command, Evict) and member.state is MemberState.OFFLINE:
             self._promised.pop(node, None)
         if ReleaseClass.STOP in member.cleared or member.proof is Proof.LEASE:
             self._timed_out.add(node)
             self._abandon(node)
+
+    def saved_state(self, state: Replicated) -> None:
+        """Follow a snapshot, in which alone a two-node takeover evicts the partner."""
+        for each in state.members:
+            is_new = each.session > self._lost_sessions.get(each.name, 0)
+            if each.state is MemberState.LOST and is_new:
+                self._note_loss(each, state)
+
+    def _note_loss(self, member: Member, state: Replicated) -> None:
+        node, held = member.name, held_resources(state, member.name)
+        self._lost_sessions[node] = member.session
+        self._promised[node] = held | {promoted_role(n): r for n, r in held.items()}
 
     def _abandon(self, node: NodeName) -> None:
         if node not in self._timed_out:

@@ -195,6 +195,10 @@ class FencingDriver:
     def _submit(self, fencing: Fencing, context: Context) -> Iterator[FencingOutput]:
         """Submit a fencing to the fencer; an online target is evicted first."""
         member = context.state.member(fencing.target)
+        is_automatic = fencing.stops_resources and not fencing.by_operator
+        if is_automatic and member is not None and _is_only_voter(member, context):
+            yield from self._fail(fencing, _loses_quorum(member.name), context)
+            return
         if fencing.stops_resources and member is not None and _is_online(member):
             reason = self._reason_not_to_fence(fencing, context.state)
             if reason:
@@ -255,7 +259,7 @@ class FencingDriver:
             return "no fence device can fence the node; see `clusterctl fencing status`"
         is_exempt = fencing.by_operator or state.is_remote(fencing.target)
         if not is_exempt and not state.can_lose_one:
-            return f"the cluster would lose quorum if {fencing.target} were fenced"
+            return _loses_quorum(fencing.target)
         return ""
 
     def _fail(
@@ -302,7 +306,7 @@ class FencingDriver:
                 member.name
             ):
                 continue
-            if self._is_spared(member, context):
+            if self._is_spared(member, context) or _is_only_voter(member, context):
                 continue
             held = [
                 name
@@ -497,6 +501,15 @@ def _may_join(member: Member, context: Context) -> bool:
         check_admission(replace(context, awaiting_unfencing=frozenset()), member)
         is not None
     )
+
+
+def _is_only_voter(member: Member, context: Context) -> bool:
+    """Return whether nobody could recover its resources, or switch it on again."""
+    return frozenset({member.raft_id}) in context.voters
+
+
+def _loses_quorum(node: NodeName) -> str:
+    return f"the cluster would lose quorum if {node} were fenced"
 
 
 def _is_back(member: Member, context: Context) -> bool:

@@ -200,6 +200,20 @@ def test_node_without_a_vote_refuses_to_take_over():
     assert "has no vote" in reply.text
 
 
+def test_only_voter_is_not_fenced_until_its_peer_votes_again():
+    world = pair(FENCED.replace("release: process", "release: fence"))
+    shut_down(world, N2)
+    world.computers[N1].is_guard_frozen = True
+    world.release(N1, world.state(N1).member(N1).session, asked=0.0)
+    world.passes_log = False
+    world.start(N2)
+    world.run(60.0)
+    assert world.state(N1).member(N1).state is MemberState.LOST
+    assert not world.state(N1).fencings
+    world.passes_log = True
+    world.until(lambda: any(each.target == N1 for each in world.fenced), 60.0)
+
+
 def test_fence_agents_are_killed_when_contact_returns():
     world, killed = pair(FENCED), set()
     world.switch = lambda _: None

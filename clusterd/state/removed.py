@@ -1,6 +1,6 @@
-"""Remember how to stop the primitives that a configuration change removes."""
+"""Remember how to stop the primitives that a change removes, and then forget them."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
@@ -9,9 +9,9 @@ from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.resource import OperationSpec, Primitive
-from clusterd.model.status import NodeHistory
+from clusterd.model.status import NodeHistory, history_key
 from clusterd.model.stop_plan import direct_prerequisites
-from clusterd.state.formats import FORMAT_3
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.replicated import Replicated
 
 
@@ -19,6 +19,7 @@ def remember_removed(state: Replicated, old: Configuration) -> Replicated:
     """Record the primitives of `old` that are gone, and drop obsolete records."""
     if state.format < FORMAT_3:
         return state
+    state = forget_stopped(state, state.status.history)
     active = {history_name(each.instance) for each in removed_histories(state)}
     removed = [each for each in state.status.removed if each.name in active]
     if gone := [each for each in old.primitives() if each.name in active]:
@@ -34,6 +35,30 @@ def remember_removed(state: Replicated, old: Configuration) -> Replicated:
     if tuple(removed) == state.status.removed:
         return state
     return replace(state, status=replace(state.status, removed=tuple(removed)))
+
+
+def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
+    """Drop those of these histories whose primitive is removed and known to be stopped.
+
+    Their fail counts go too.
+    """
+    status, configuration = state.status, state.configuration
+    gone = {
+        key
+        for key in (keys if state.format >= FORMAT_4 else ())
+        if (each := status.history.get(key)) is not None
+        and configuration.top_of(history_name(each.instance)) is None
+        and not (may_be_active(each) or each.pending or each.recurring)
+    }
+    if not gone:
+        return state
+    counts = tuple(
+        each
+        for each in status.fail_counts
+        if history_key(each.node, history_name(each.instance)) not in gone
+    )
+    history = {key: each for key, each in status.history.items() if key not in gone}
+    return replace(state, status=replace(status, history=history, fail_counts=counts))
 
 
 def removed_histories(state: Replicated) -> Iterator[NodeHistory]:

@@ -20,6 +20,7 @@ from clusterd.state.history import accept, append_history, entry
 from clusterd.state.kills import attribute_to_kill, track_kills
 from clusterd.state.protection import after_monitor, after_result
 from clusterd.state.reloads import after_reload, is_refused_reload
+from clusterd.state.removed import forget_stopped
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.resource_state import parts_of
@@ -50,7 +51,9 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
         else:
             state = _apply_result(state, history, result)
         taken += 1
-    return finish_moves(state), Accepted(index=state.index, detail=taken)
+    keys = (history_key(e.node, history_name(e.instance)) for e in command.results)
+    state = forget_stopped(finish_moves(state), keys)
+    return state, Accepted(index=state.index, detail=taken)
 
 
 def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:

@@ -11,10 +11,13 @@ from clusterd.model.status import history_key
 from clusterd.state.command import Audit, CleanUp, Command, Intend, SetSecret
 from clusterd.state.destroy import audit
 from clusterd.state.fail_counts import end_pauses
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.resource_state import parts_of
 
+DELETIONS_KEPT = 100
+"""A node that misses more still deletes each secret of which it had a revision."""
 _LOADING = ("start", RELOAD)
 
 
@@ -48,6 +51,9 @@ def with_revisions(state: Replicated, stamps: Mapping[str, str]) -> Replicated:
         if found := used & {*names, *state.unloaded_secrets.get(key, ())}:
             unloaded[key] = tuple(sorted(found))
     secrets = {**state.secrets, **new}
+    deletions = sorted((e.index, name) for name, e in secrets.items() if not e.stamp)
+    for _, name in deletions[:-DELETIONS_KEPT] if state.format >= FORMAT_4 else ():
+        del secrets[name]
     return end_pauses(replace(state, secrets=secrets, unloaded_secrets=unloaded))
 
 

@@ -5,6 +5,7 @@ The code for start and stop is imported inside the methods, to keep monitors che
 
 import os
 import time
+from contextlib import suppress
 
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotRunning
@@ -19,7 +20,7 @@ from clusterd.ocf.process import (
     remember,
     remove,
 )
-from clusterd.ocf.safe_files import open_file
+from clusterd.ocf.safe_files import open_file, replace_file
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
@@ -52,6 +53,7 @@ class Service:
             raise NotRunning("not started")
         if process.is_alive:
             self._truncate_log()
+            self._report_log()
             return process
         orphans = relatives(self._call, process)
         if orphans:
@@ -104,6 +106,7 @@ class Service:
             remove(what.pidfile)
         if what.log == self.log:
             remove(self.log)
+            self._report_log()
         old_tail = _log_tail(what.log)
         process = launch(self._call, what)
         try:
@@ -179,6 +182,13 @@ class Service:
                     f" {process.pid}"
                 )
             self.stop(polite=())
+
+    def _report_log(self) -> None:
+        """Have the runner truncate it too, because maintenance stops the monitors."""
+        watch = self._call.environment.get("CLUSTERD_WATCH", "")
+        if watch and not os.access(f"{watch}.log", os.F_OK):
+            with suppress(OSError):  # A full /run must not fail a healthy service.
+                replace_file(f"{watch}.log", self.log)
 
     def _truncate_log(self) -> None:
         try:

@@ -2,7 +2,8 @@
 
 An agent writes its pids, one per line, to the file named by CLUSTERD_WATCH. The address
 comes from OCF_RESKEY_ip, and a link-local one's interface from OCF_RESKEY_nic. Both are
-kept in files so that a new runner can resume.
+kept in files so that a new runner can resume. The file CLUSTERD_WATCH.log may name a
+log in memory, which is kept small also while maintenance has stopped the monitors.
 """
 
 import os
@@ -22,7 +23,10 @@ from clusterd.runner.loop import Loop
 _PIDS_MAX = 64
 """Processes watched per instance; any more are assumed to be its workers."""
 _FILE_MAX = 4096
-_ADDRESS = ".address"
+_ADDRESS, _LOG = ".address", ".log"
+_LOG_LIMIT = 4 * 1024 * 1024
+"""As `ocf.service.LOG_LIMIT`."""
+_LOG_INTERVAL = 1.0
 
 
 class ResourceWatcher:
@@ -35,6 +39,7 @@ class ResourceWatcher:
         self._directory = directory
         self._notify = notify
         self._watched: dict[str, _Watched] = {}
+        self._has_log_timer = False
         self._link_monitor = LinkMonitor(self._address_lost)
         loop.on_readable(self._link_monitor.fileno(), self._link_monitor.read)
 
@@ -51,7 +56,7 @@ class ResourceWatcher:
         for file in sorted(self._directory.iterdir()):
             if file.suffix == _ADDRESS:
                 self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
-            else:
+            elif file.suffix != _LOG:
                 self._refresh(unquote(file.name), "")
 
     def watch(self, instance: str, ip: str, nic: str) -> None:
@@ -72,7 +77,8 @@ class ResourceWatcher:
         """Stop watching an instance, because it is being stopped or restarted."""
         file = self._file(instance)
         file.unlink(missing_ok=True)
-        file.with_suffix(_ADDRESS).unlink(missing_ok=True)
+        for suffix in (_ADDRESS, _LOG):
+            file.with_suffix(suffix).unlink(missing_ok=True)
         watched = self._watched.pop(instance, None)
         if watched is None:
             return
@@ -91,11 +97,29 @@ class ResourceWatcher:
         if address is not None:
             watched.ip, watched.nic = address, nic
             self._link_monitor.watch(address)
+        with suppress(OSError):
+            watched.log = os.fsdecode(
+                self._file(instance).with_suffix(_LOG).read_bytes()
+            )
+        if not self._has_log_timer:
+            self._limit_logs()
         watched.gone &= pids
         for pid in watched.pidfds.keys() - pids:
             self._close(watched, pid)
         for pid in sorted(pids - watched.pidfds.keys() - watched.gone):
             self._open(instance, watched, pid)
+
+    def _limit_logs(self) -> None:
+        self._has_log_timer = False
+        for path in filter(None, (each.log for each in self._watched.values())):
+            with suppress(OSError):
+                size = os.lstat(path).st_size
+                self._has_log_timer = True
+                if size > _LOG_LIMIT:
+                    flags = os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW | os.O_NONBLOCK
+                    os.close(os.open(path, flags))
+        if self._has_log_timer:
+            self._loop.after(_LOG_INTERVAL, self._limit_logs)
 
     def _open(self, instance: str, watched: "_Watched", pid: int) -> None:
         try:
@@ -136,6 +160,7 @@ class _Watched:
         self.pidfds: dict[int, int] = {}
         self.gone: set[int] = set()
         self.ip: bytes | None = None
+        self.log = ""
         self.nic = ""
         """The interface of a link-local address, if it is known."""
 

@@ -1,4 +1,4 @@
-"""Report members whose data directory is on a full, nearly full or slow file system.
+"""Report members whose data directory or /run is full or nearly full, and slow disks.
 
 A member reports its free space in a private node attribute, which the scheduler does
 not read, and its write time in the heartbeats, which need no disk.
@@ -6,6 +6,7 @@ not read, and its write time in the heartbeats, which need no disk.
 """
 
 from collections.abc import Iterator
+from itertools import product
 from typing import Literal, TypeAlias
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
@@ -18,7 +19,9 @@ from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
 ATTRIBUTE = "clusterd-disk"
-SUBJECT = "disk"
+RUN_ATTRIBUTE = "clusterd-run"
+"""The same for the runtime directory, if it has a file system of its own."""
+SUBJECT, RUN_SUBJECT = "disk", "/run"
 DiskLevel: TypeAlias = Literal["full", "low", ""]
 """Empty if there is enough space."""
 
@@ -30,10 +33,20 @@ _PROBLEMS: dict[DiskLevel, tuple[ProblemKind, Severity]] = {
     "full": ("disk-full", "error"),
     "low": ("disk-low", "warning"),
 }
-_HINT = (
-    "free space or inodes on the file system of the data directory; when clusterd has"
-    " used up its reserve, the node goes offline until there is space"
-)
+_FILE_SYSTEMS = {
+    ATTRIBUTE: (
+        SUBJECT,
+        "the disk",
+        "free space or inodes on the file system of the data directory; when clusterd"
+        " has used up its reserve, the node goes offline until there is space",
+    ),
+    RUN_ATTRIBUTE: (
+        RUN_SUBJECT,
+        "/run",
+        "no agent can run without space there; see: du -ax /run | sort -n",
+    ),
+}
+"""By attribute: the problem's subject, the words for the file system, and the hint."""
 
 
 def disk_level(free: int, size: int) -> DiskLevel:
@@ -43,22 +56,24 @@ def disk_level(free: int, size: int) -> DiskLevel:
     return "low" if free < min(_LOW_BYTES, size // 10) else ""
 
 
-def disk_report(node: NodeName, level: DiskLevel) -> AttributeChange:
-    """Return the change with which `node` reports the state of its disk."""
+def disk_report(
+    node: NodeName, level: DiskLevel, name: str = ATTRIBUTE
+) -> AttributeChange:
+    """Return the change with which `node` reports the state of a file system."""
     return AttributeChange(
-        node=node, name=ATTRIBUTE, kind=AttributeKind.PRIVATE, value=level or None
+        node=node, name=name, kind=AttributeKind.PRIVATE, value=level or None
     )
 
 
-def reported_level(state: Replicated, node: NodeName) -> str:
+def reported_level(state: Replicated, node: NodeName, name: str = ATTRIBUTE) -> str:
     """Return the level that `node` has reported in its current session."""
-    return attributes_of(state.status, node, AttributeKind.PRIVATE).get(ATTRIBUTE, "")
+    return attributes_of(state.status, node, AttributeKind.PRIVATE).get(name, "")
 
 
-def disk_text(nodes: str, level: DiskLevel) -> str:
-    """Describe the disks of these nodes."""
+def disk_text(nodes: str, level: DiskLevel, name: str = ATTRIBUTE) -> str:
+    """Describe a file system of these nodes."""
     words = {"full": "is full", "low": "is nearly full", "": "has space again"}
-    return f"the disk {words[level]} on {nodes}"
+    return f"{_FILE_SYSTEMS[name][1]} {words[level]} on {nodes}"
 
 
 def disk_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -66,14 +81,15 @@ def disk_problems(state: Replicated) -> Iterator[ProblemDocument]:
     reports = [
         each
         for each in state.status.attributes
-        if each.name == ATTRIBUTE and each.kind is AttributeKind.PRIVATE
+        if each.name in _FILE_SYSTEMS and each.kind is AttributeKind.PRIVATE
     ]
-    for level, (kind, severity) in _PROBLEMS.items():
-        if alike := [each for each in reports if each.value == level]:
+    for name, level in product(_FILE_SYSTEMS, _PROBLEMS):
+        if alike := [e for e in reports if (e.name, e.value) == (name, level)]:
+            (kind, severity), (what, _, hint) = _PROBLEMS[level], _FILE_SYSTEMS[name]
             nodes: list[str] = [each.node for each in alike]
-            text = disk_text(abbreviate(nodes), level)
+            text = disk_text(abbreviate(nodes), level, name)
             since = min(each.since_wall for each in alike)
-            found = problem(kind, severity, SUBJECT, text, "", _HINT, since)
+            found = problem(kind, severity, what, text, "", hint, since)
             yield {**found, "nodes": nodes}
 
 

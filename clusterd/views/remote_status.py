@@ -45,7 +45,12 @@ def as_remote_status(
     if not local.removal:
         failed = {history_name(each.instance) for each in view.status.fail_counts}
         tops = (view.configuration.top_of(each) for each in failed)
-        own = {f"node {local.node}", certificates.SUBJECT, disks.SUBJECT}
+        own = {
+            f"node {local.node}",
+            certificates.SUBJECT,
+            disks.SUBJECT,
+            disks.RUN_SUBJECT,
+        }
         own.update(local.unreleased)
         own.update(name for top in tops if top for name in names_within(top))
         problems = [

@@ -26,6 +26,7 @@ from clusterd.host.runner_protocol import (
     Unwatch,
     encode,
 )
+from clusterd.ocf.service import LOG_LIMIT
 from scripts.lab.waiting import wait_for_exit, wait_for_text, wait_until
 from tests.agents.runner import AGENTS
 from tests.process.runner_harness import (
@@ -302,6 +303,21 @@ def test_exit_of_an_unreported_process_is_noticed(
     os.kill(pid, signal.SIGKILL)
 
     assert daemon.expect(Noticed).what == f"process {pid} exited"
+
+
+def test_reported_log_is_limited_without_any_monitor(
+    runner: RunnerProcess, daemon: Daemon
+) -> None:
+    log, other = runner.directory / "app.log", runner.directory / "other.log"
+    text = f'{WATCHED}touch {log}; printf {log} > "$CLUSTERD_WATCH.log"'
+    daemon.run(run_request(runner.agent("A", text), "start", watch=True))
+
+    for _ in range(2):
+        for each in (other, log):
+            each.write_bytes(b"x" * (LOG_LIMIT + 1))
+        wait_until("the truncation", lambda: log.stat().st_size == 0)
+
+    assert other.stat().st_size > LOG_LIMIT
 
 
 def test_unwatched_process_exit_is_not_reported(

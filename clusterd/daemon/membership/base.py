@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-import shutil
+import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from pathlib import Path
@@ -21,6 +21,8 @@ from clusterd.model.note import Level, Note
 from clusterd.state.command import SetAttributes
 from clusterd.state.reply import Reply
 from clusterd.views.disks import (
+    ATTRIBUTE,
+    RUN_ATTRIBUTE,
     DiskLevel,
     disk_level,
     disk_report,
@@ -94,26 +96,37 @@ async def _watch_disk_space(
     name = engine.identity.name
     reserve = paths.reserve(is_remote=engine.identity.is_remote)
 
-    def measure() -> DiskLevel:
-        if not reserve.refill():
-            return "full"
-        disk = shutil.disk_usage(paths.data)
-        return disk_level(disk.free, disk.total)
+    def measure() -> dict[str, DiskLevel]:
+        data = _free_level(paths.data) if reserve.refill() else "full"
+        is_separate = paths.run.stat().st_dev != paths.data.stat().st_dev
+        run = _free_level(paths.run) if is_separate else ""
+        return {ATTRIBUTE: data, RUN_ATTRIBUTE: run}
 
-    known: DiskLevel = ""
+    known: dict[str, DiskLevel] = {ATTRIBUTE: "", RUN_ATTRIBUTE: ""}
     while True:
         # Other disk errors are reported by the write that they affect.
         with contextlib.suppress(OSError):
-            if (found := await asyncio.to_thread(measure)) != known:
+            before, known = known, await asyncio.to_thread(measure)
+            for key, found in sorted(known.items() - before.items()):
                 level = Level.WARNING if found else Level.NOTICE
-                log(Note(name="disk-space", level=level, text=disk_text(name, found)))
-            known = found
-        if known != reported_level(engine.state(), name):
-            change = disk_report(name, known)
-            command = SetAttributes(changes=(change,), wall=wall_time())
+                text = disk_text(name, found, key)
+                log(Note(name="disk-space", level=level, text=text))
+        if changes := tuple(
+            disk_report(name, found, key)
+            for key, found in known.items()
+            if found != reported_level(engine.state(), name, key)
+        ):
+            command = SetAttributes(changes=changes, wall=wall_time())
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(engine.propose(command), _COMMIT_TIMEOUT)
         await asyncio.sleep(_DISK_CHECK_INTERVAL)
+
+
+def _free_level(directory: Path) -> DiskLevel:
+    found = os.statvfs(directory)
+    if found.f_files and not found.f_favail:
+        return "full"
+    return disk_level(found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize)
 
 
 async def _keep_boot_blocks(

@@ -239,6 +239,22 @@ class SecretDocument(TypedDict):
     will_catch_up: NotRequired[bool]
 
 
+class ListedSecretDocument(TypedDict):
+    """A secret without its value.
+
+    `revision` is the log index of its last change; null if it is not passed on to
+    other nodes. `nodes` has one list for each different value, the longest first.
+    `missing` are the full members without it, and `unknown` those that did not respond.
+    """
+
+    name: str
+    revision: int | None
+    used_by: list[str]
+    nodes: list[list[str]]
+    missing: list[str]
+    unknown: list[str]
+
+
 class VersionOfNodeDocument(TypedDict):
     """The version that a node last reported."""
 

@@ -1,4 +1,4 @@
-"""Change secrets atomically (log format 3).
+"""Change secrets atomically (log format 3), and compare them between the members.
 
 A value is staged on the full members, and takes effect when the log names its stamp. If
 that commit fails, no member uses it; of concurrent changes, the last in the log wins.
@@ -12,11 +12,14 @@ from collections.abc import Collection
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.peers import ask
+from clusterd.api.responses import ListedSecretDocument
 from clusterd.model.names import NodeName
+from clusterd.model.secret_use import nodes_by_value, secret_users
 from clusterd.state.command import SetSecret
 from clusterd.wire.peer_calls import (
     AWAIT_SECRETS,
     FETCH_SECRET,
+    SECRET_DIGESTS,
     STAGE_SECRET,
     Secret,
     SecretsQuery,
@@ -93,3 +96,38 @@ async def await_secrets(
     queries = dict.fromkeys(nodes, install_query(context, index))
     found = await context.backend.gather(AWAIT_SECRETS, queries)
     return {node for node, behind in found.by_node.items() if behind != ()}
+
+
+async def compare_secrets(context: RequestContext) -> list[ListedSecretDocument]:
+    """Describe each secret that is stored or used, by the files of all members."""
+    queries = dict.fromkeys(secret_holders(context), secrets.token_hex(16))
+    found = await context.await_read(
+        context.backend.gather(SECRET_DIGESTS, queries),
+        "the nodes did not report their secrets",
+    )
+    state, digests = context.state(), found.results
+    users = secret_users(state.configuration)
+    revisions = {name: each.index for name, each in state.secrets.items() if each.stamp}
+    return [
+        {
+            "name": name,
+            "revision": revisions.get(name),
+            "used_by": sorted(users.get(name, ())),
+            "nodes": nodes_by_value(digests, name),
+            "missing": sorted(node for node, own in digests.items() if name not in own),
+            "unknown": sorted(found.failures),
+        }
+        for name in sorted({*users, *revisions}.union(*digests.values()))
+    ]
+
+
+async def adopt_secrets(context: RequestContext) -> None:
+    """Give a revision to each secret in use that lacks one, and is equal everywhere."""
+    state = context.state()
+    if not (names := secret_users(state.configuration).keys() - state.secrets.keys()):
+        return
+    for each in await compare_secrets(context):
+        is_equal = len(each["nodes"]) == 1 and not each["missing"] + each["unknown"]
+        if each["name"] in names and is_equal:
+            values = await context.backend.backup_support().read_secrets()
+            await commit_secret(context, each["name"], values[each["name"]])

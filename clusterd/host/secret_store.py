@@ -5,6 +5,7 @@ names that stamp. Other members fetch the staged copy, so a local edit does not 
 """
 
 import contextlib
+import hmac
 import json
 import threading
 from collections.abc import Collection, Iterator
@@ -63,6 +64,15 @@ class SecretStore:
         except SecretUnavailableError:
             return None
 
+    def digests(self, key: str) -> dict[str, str]:
+        """Return the HMAC of each readable secret file, by name."""
+        found = {}
+        for file in self._directory.glob("[!.]*"):
+            with contextlib.suppress(SecretUnavailableError):
+                value = read_secret(self._directory, file.name).encode(errors="replace")
+                found[file.name] = hmac.new(key.encode(), value, "sha256").hexdigest()
+        return found
+
     def unused_stamps(self, wanted: Collection[SecretRevision]) -> set[str]:
         """Return the staged values that are neither wanted nor installed."""
         used = {each.stamp for each in (*wanted, *self.installed.values())}
@@ -90,7 +100,9 @@ class SecretStore:
         stamp, before = revision.stamp if revision else "", self.installed.get(name)
         value = read_secret(self._staged, stamp) if stamp else None
         with self._write_access():
-            write_secret(self._directory, name, value)
+            # A file that appeared after the deletion was written by hand.
+            if revision is not None or before is None or before.stamp:
+                write_secret(self._directory, name, value)
             installed = {k: v for k, v in self.installed.items() if k != name}
             if revision is not None:
                 installed[name] = revision

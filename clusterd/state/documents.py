@@ -42,6 +42,7 @@ ProblemKind = Literal[
     "disk-low",
     "disk-slow",
     "secret-behind",
+    "secret-differs",
     "link-impaired",
     "lease-lost",
     "isolated",

@@ -39,7 +39,7 @@ from clusterd.views.failures import restart_loops
 from clusterd.views.pair import can_take_over
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
-from clusterd.views.secrets import behind_problems
+from clusterd.views.secrets import behind_problems, difference_problems
 from clusterd.views.timing_advice import timing_advice
 
 CLOCK_SKEW_MAX = 1.0
@@ -81,7 +81,7 @@ def health_document(
     ]
     checks += [
         _document("secrets", "warning", e["text"], e["next"])
-        for e in behind_problems(state)
+        for e in (*behind_problems(state), *difference_problems(state))
     ]
     checks += [
         _document("protection", "ok", text, hint)

@@ -1,13 +1,15 @@
 """Report the members and running resources that lack the current value of a secret.
 
-A member names the secrets that it lacks in a private node attribute.
+A member names the secrets that it lacks in a private node attribute, and the
+coordinator those that differ between the members.
 """
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Mapping
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.names import NodeName, history_name
 from clusterd.state.activity import is_active
+from clusterd.state.attributes import attributes_of
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.remotes.authorization import TEXT_MAX
@@ -15,6 +17,8 @@ from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
 ATTRIBUTE = "clusterd-secrets"
+_DIFFERENCES = "clusterd-secret-differences"
+"""Its words are `SECRET=NODE,NODE`."""
 _UPDATED_BY_MONITOR = ("ocf:clusterd:NovaRecovery",)
 """The agents whose monitor passes a new value to the running service."""
 
@@ -23,12 +27,38 @@ def behind_report(
     state: Replicated, node: NodeName, names: Collection[str]
 ) -> AttributeChange | None:
     """Return the change with which `node` reports these secrets; None if it has."""
-    value = " ".join(sorted(names))[:TEXT_MAX] or None
-    own = (e for e in state.status.attributes_on(node) if e.name == ATTRIBUTE)
-    if value == next((e.value for e in own if e.kind is AttributeKind.PRIVATE), None):
+    return _report(state, node, ATTRIBUTE, names)
+
+
+def difference_report(
+    state: Replicated, node: NodeName, others: Mapping[str, Collection[str]]
+) -> AttributeChange | None:
+    """Return the same for the secrets of which these nodes have another value."""
+    words = [f"{name}={','.join(nodes)}" for name, nodes in others.items()]
+    return _report(state, node, _DIFFERENCES, words)
+
+
+def _report(
+    state: Replicated, node: NodeName, name: str, words: Collection[str]
+) -> AttributeChange | None:
+    value, kind = " ".join(sorted(words))[:TEXT_MAX] or None, AttributeKind.PRIVATE
+    if value == attributes_of(state.status, node, kind).get(name):
         return None
-    kind = AttributeKind.PRIVATE
-    return AttributeChange(node=node, name=ATTRIBUTE, kind=kind, value=value)
+    return AttributeChange(node=node, name=name, kind=kind, value=value)
+
+
+def difference_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield a warning for each secret in use whose files differ between the members."""
+    if state.coordinator is None:
+        return
+    own = attributes_of(state.status, state.coordinator, AttributeKind.PRIVATE)
+    behind = {each["what"] for each in behind_problems(state)}
+    for name, _, nodes in (e.partition("=") for e in own.get(_DIFFERENCES, "").split()):
+        if nodes and (what := f"secret {name}") not in behind:
+            text = f"{what} has another value on {abbreviate(nodes.split(','))}"
+            cause = "a node missed a change before an upgrade, or its file was edited"
+            hint = f"clusterctl secret set {name}"
+            yield problem("secret-differs", "warning", what, text, cause, hint)
 
 
 def behind_problems(state: Replicated) -> Iterator[ProblemDocument]:

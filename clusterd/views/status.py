@@ -49,7 +49,11 @@ from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.remote_status import as_remote_status, own_part
 from clusterd.views.resources import lacks_promoted, resource_document
-from clusterd.views.secrets import behind_problems, unloaded_problems
+from clusterd.views.secrets import (
+    behind_problems,
+    difference_problems,
+    unloaded_problems,
+)
 from clusterd.views.waits import wait_documents
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
@@ -84,6 +88,7 @@ def _status_document(
             replicated, local.node, local.certificates, now_wall
         )
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
+        found += difference_problems(replicated)
         found.sort(key=lambda each: each["severity"] != "error")
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {

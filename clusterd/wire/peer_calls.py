@@ -440,6 +440,17 @@ AWAIT_SECRETS = PeerCall(
     timeout=lambda query: query.seconds + 0.1,
 )
 """The result names the secrets that are not installed."""
+SECRET_DIGESTS = PeerCall(
+    prefix=b"secret-digests ",
+    purpose="compare its secrets",
+    request=_TEXT,
+    response=_json(dict[str, str]),
+    on_full=Callers.FULL,
+    on_remote=Callers.NOBODY,
+    needs_leader=True,
+    timeout=2.0,
+)
+"""The argument is the key of an HMAC; the result has that of each secret file."""
 ROTATE_CA = PeerCall(
     prefix=b"keys:",
     purpose="rotate the cluster CA",

@@ -171,6 +171,8 @@ class FakeBackend:
     """The fence agent calls made so far."""
     secrets: dict[str, str | None] = field(default_factory=dict)
     """The secrets sent to the members."""
+    edited_secrets: dict[str, dict[str, str | None]] = field(default_factory=dict)
+    """By node, those that have another value there."""
     staged: dict[str, str] = field(default_factory=dict)
     behind_secrets: tuple[str, ...] = ()
     """The secrets whose current revision no node has installed."""
@@ -393,6 +395,7 @@ class FakeBackend:
             calls.SECRET: self._store_secret,
             calls.STAGE_SECRET: self._stage_secret,
             calls.AWAIT_SECRETS: self._await_secrets,
+            calls.SECRET_DIGESTS: self._secret_digests,
             calls.FETCH_SECRET: lambda _, e: calls.Secret(
                 name="", value=self.staged.get(e)
             ),
@@ -539,6 +542,11 @@ class FakeBackend:
     def _stage_secret(self, node: NodeName, secret: calls.Secret) -> Failure | None:
         self.staged[secret.name] = secret.value
         return NO_ANSWER if self._is_lost(node) else None
+
+    def _secret_digests(self, node: NodeName, key: str):
+        values = {**self.secrets, **self.edited_secrets.get(node, {})}
+        found = {k: str(hash((key, v))) for k, v in values.items() if v is not None}
+        return NO_ANSWER if self._is_lost(node) else found
 
     def _await_secrets(self, node: NodeName, query: calls.SecretsQuery):
         """Install the revisions that were committed at the query's index."""

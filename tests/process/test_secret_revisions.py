@@ -126,6 +126,23 @@ def test_running_resource_is_reported_until_it_has_the_new_value(nodes):
     assert _problems(first, "secret-not-loaded") == []
 
 
+def test_edited_file_is_listed_and_reported_until_the_secret_is_set(nodes):
+    first, second, _ = nodes
+    (second.directory / "secrets" / "worker").write_text("edited-password")
+
+    listing = first.ctl("secret", "list").stdout
+    _set(first, "other", "x")  # Any change of a secret ends the minute's pause.
+
+    assert "same on n1 n3; another value on n2" in listing
+    assert "password" not in listing
+    first.wait("a warning", lambda: _problems(first, "secret-differs"))
+    assert _problems(first, "secret-differs") == [
+        "secret worker has another value on n2"
+    ]
+    _set(first, "worker", _secrets(first)["worker"])
+    first.wait("no warning", lambda: not _problems(first, "secret-differs"))
+
+
 @needs_haproxy
 def test_certificate_that_only_haproxy_rejects_is_refused(nodes, tmp_path):
     first, good = nodes[0], certificate(tmp_path / "pem", days=30).read_text()

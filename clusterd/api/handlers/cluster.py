@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from typing import Literal
 
 from clusterd.api.arguments import Name, Texts, known_member
 from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
@@ -28,13 +29,16 @@ from clusterd.api.responses import (
     FinalizedDocument,
     HandOverDocument,
     LeaveDocument,
+    ListedSecretDocument,
     MembershipDocument,
     RecoveryDocument,
     SecretDocument,
     UpgradeAnswer,
 )
 from clusterd.api.secret_changes import (
+    adopt_secrets,
     commit_secret,
+    compare_secrets,
 )
 from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
@@ -224,6 +228,14 @@ async def set_secret(
     return {**result, "warnings": warnings} if warnings else result
 
 
+@methods.add("secrets", Role.ADMIN, witness_may_not="list the secrets")
+async def list_secrets(
+    context: RequestContext,
+) -> dict[Literal["secrets"], list[ListedSecretDocument]]:
+    """List the secrets without their values, and compare them between the members."""
+    return {"secrets": await compare_secrets(context)}
+
+
 @methods.add("hand-over", Role.OPERATE, has_dry_run=True)
 async def hand_over(
     context: RequestContext, *, node: NodeName | None = None
@@ -294,7 +306,9 @@ async def get_upgrade_status(context: RequestContext) -> UpgradeAnswer:
 async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
     """Switch the log to the current format; older versions can no longer read it.
 
-    Every member must run this version, except remote members that do not respond.
+    Every member must run this version, except remote members that do not respond. Then
+    the agent metadata is reloaded, and secrets in use that are equal on all members get
+    a revision. A repeated request runs those steps again.
     """
     versions, own = await _member_versions(context), context.backend.live().version
     remotes = {each.name for each in context.state().remotes}
@@ -309,10 +323,13 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
         hint = "upgrade these nodes; to remove a dead one: clusterctl node remove NAME"
         text = f"not every member runs clusterd {own}: {', '.join(behind)}"
         raise request_error("E-VERSIONS", text, hint, Exit.NOT_SAFE)
-    if context.state().format >= FORMAT:
-        return {"changed": False, "version": own}
     member = context.state().member(context.backend.live().node)
-    if member is not None and member.is_witness and context.state().versions:
+    is_witness = member is not None and member.is_witness
+    if context.state().format >= FORMAT:
+        if not is_witness and context.backend.live().has_quorum:
+            await _complete_upgrade(context, own)
+        return {"changed": False, "version": own}
+    if member is not None and is_witness and context.state().versions:
         # Once the upgrade is finalized, it could not reload the agent metadata.
         text = f"{member.name} is a witness and may not finalize an upgrade"
         raise not_safe(text, "run the command on another node")
@@ -327,8 +344,28 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
             excludes_format_3=True,
         )
     )
-    await reload_agent_metadata(context)
+    await _complete_upgrade(context, own)
     return {"changed": True, "version": own}
+
+
+async def _complete_upgrade(context: RequestContext, version: str) -> None:
+    """Run the steps that follow the change of the format, unless they are done."""
+    # The request ID belongs to that change.
+    context = replace(context, request=replace(context.request, args={}))
+    for step, run in (
+        ("reloading the agent metadata", reload_agent_metadata),
+        ("giving the secrets a revision", adopt_secrets),
+    ):
+        try:
+            await run(context)
+        except RequestRefusedError as error:
+            text = (
+                f"the upgrade to {version} is finalized and cannot be undone, but"
+                f" {step} failed: {error.fault.text}"
+            )
+            hint = "to run the remaining steps: clusterctl cluster upgrade finalize"
+            fault = replace(error.fault, text=text, hint=hint)
+            raise RequestRefusedError(fault) from None
 
 
 async def _member_versions(context: RequestContext) -> dict[str, str]:

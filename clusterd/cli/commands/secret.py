@@ -6,12 +6,13 @@ from typing import cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.api.responses import SecretDocument
+from clusterd.api.responses import ListedSecretDocument, SecretDocument
 from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
-from clusterd.cli.options import session_options
+from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import PROXY_CHECK_TIMEOUT, Session
+from clusterd.state.name_lists import abbreviate
 
 _REMOTES_HINT = (
     "Remote members whose resources use it receive it once they are connected."
@@ -28,6 +29,7 @@ def secret() -> None:
     Examples:
       clusterctl secret set ipmi
       clusterctl resource update ipmi1 password=secret:ipmi
+      clusterctl secret list
     """
 
 
@@ -70,6 +72,32 @@ def delete(session: Session, name: str) -> int:
       clusterctl secret delete ipmi
     """
     return _set(session, name, None)
+
+
+@secret.command("list")
+@session_options(*FORMATS)
+def list_secrets(session: Session) -> None:
+    """List the secrets without their values, and compare them between the nodes.
+
+    A secret without a revision is not passed on to other nodes; set it once more.
+
+    Examples:
+      clusterctl secret list
+    """
+    found: list[ListedSecretDocument] = session.query_list("secrets", "secrets")
+    header = ("NAME", "REVISION", "USED BY", "NODES")
+    rows = [
+        (e["name"], str(e["revision"] or "none"), abbreviate(e["used_by"]), _nodes(e))
+        for e in found
+    ]
+    session.print_rows(ListedSecretDocument, found, header, rows, "no secrets")
+
+
+def _nodes(listed: ListedSecretDocument) -> str:
+    labels = ["same on"] + ["another value on"] * len(listed["nodes"])
+    parts = [*zip(labels, listed["nodes"], strict=False)]
+    parts += [("missing on", listed["missing"]), ("unknown on", listed["unknown"])]
+    return "; ".join(f"{label} {' '.join(nodes)}" for label, nodes in parts if nodes)
 
 
 def _set(session: Session, name: str, value: str | None) -> int:

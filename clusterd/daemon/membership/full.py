@@ -6,6 +6,7 @@ from collections.abc import Callable
 from clusterd.api.tls_server import TlsServer
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.retry_trigger import trigger_retries
+from clusterd.daemon.engine.secret_comparison import compare_secrets
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.membership.address_changes import ListeningAddressFollower
 from clusterd.daemon.membership.base import Membership
@@ -96,6 +97,8 @@ class FullMembership(Membership[Engine]):
         self._spawn(trigger_retries(engine, paths.agents, self._log))
         if engine.identity.is_witness:
             self._spawn(_discard_keys(engine, paths, self._log))
+        else:
+            self._spawn(compare_secrets(engine))
 
     async def stop(self) -> None:
         """Hand over leadership, then stop; open API requests are still answered."""

@@ -55,6 +55,10 @@ def add_handlers(
     add(calls.STAGE_SECRET, lambda _, secret: _stage_secret(engine, secret))
     add(calls.FETCH_SECRET, partial(_secret_value, engine))
     add(calls.AWAIT_SECRETS, lambda _, query: engine.secrets.wait(query))
+    add(
+        calls.SECRET_DIGESTS,
+        lambda _, key: asyncio.to_thread(engine.secrets.store.digests, key),
+    )
 
 
 def _machine_facts() -> bytes:

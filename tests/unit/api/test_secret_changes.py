@@ -6,6 +6,7 @@ import pytest
 
 from clusterd.model.agent import AgentName
 from clusterd.model.resource import Primitive
+from clusterd.state.command import SetSecret
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.command import state_to_bytes
@@ -99,3 +100,47 @@ def test_deleting_a_secret_names_the_resources_that_need_it(served):
     assert response["warnings"] == [
         "api will fail until you run: clusterctl secret set db"
     ]
+
+
+USING = """
+resources:
+  app: {agent: ocf:clusterd:Dummy, params: {a: "secret:same", b: "secret:differs"}}
+"""
+
+
+@pytest.fixture
+def upgraded(tmp_path):
+    """Yield a cluster before `finalize` whose secrets have no revision."""
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=USING)
+    backend.replicated = replace(backend.replicated, format=FORMAT_2)
+    backend.secrets |= {"same": "hunter2", "differs": "new", "unused": "x"}
+    backend.edited_secrets = {"n2": {"differs": "old"}, "n3": {"unused": None}}
+    return Served(backend, tmp_path)
+
+
+def test_finalize_gives_a_revision_to_the_secrets_that_are_equal(upgraded):
+    assert ask(upgraded, "upgrade-finalize")["changed"]
+
+    listed = {e["name"]: e for e in ask(upgraded, "secrets")["secrets"]}
+    assert [name for name, each in listed.items() if each["revision"]] == ["same"]
+    assert listed["differs"]["nodes"] == [["n1", "n3"], ["n2"]]
+    assert (listed["unused"]["missing"], listed["same"]["used_by"]) == (["n3"], ["app"])
+    assert upgraded.backend.secrets["same"] == "hunter2"
+    assert ask(upgraded, "status")["problems"] == []
+
+
+def test_finalize_names_the_step_that_failed_and_a_repetition_runs_it(upgraded):
+    backend, propose = upgraded.backend, upgraded.backend.propose
+
+    async def refuse_secrets(command, *more):
+        if isinstance(command, SetSecret):
+            return Refused(why=Refusal.BUSY, text="try again")
+        return await propose(command, *more)
+
+    backend.propose = refuse_secrets
+    fault = upgraded.fault("upgrade-finalize")
+    assert "is finalized and cannot be undone, but giving the secrets" in fault.text
+
+    backend.propose = propose
+    assert not ask(upgraded, "upgrade-finalize")["changed"]
+    assert [*backend.state().secrets] == ["same"]

@@ -162,7 +162,7 @@ class Computer:
         self.has_filter = has_filter
         self._serial = serial
         self._rng = SeededRandom(env.seed, f"computer-{serial}")
-        self._boots = self._runners = 0
+        self.boots = self._runners = 0
         self._daemon_starts = 0
         self._peers: frozenset[NodeName] = frozenset()
         self.is_decommissioned = False
@@ -232,7 +232,7 @@ class Computer:
         env, rng = self._env, self._rng
         if self.is_decommissioned or self.is_on or not self.has_mains:
             return
-        self._boots += 1
+        self.boots += 1
         loop, drift = env.loop, self.settings.timing.drift
         self.clock = Clock(
             # A random uptime, so that no two boot-time clocks agree.
@@ -319,7 +319,7 @@ class Computer:
         if self.proxy is not None and self.proxy.file is not None:
             daemon.feed(ProxySpecFound(balancer=VIP))
         if settings.is_witness:  # A witness has no guard or runner.
-            daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
+            daemon.feed(RunnerAttached(boot=f"{self.name}-{self.boots}.{instance}"))
             return
         self._guard_link = GuardLink(host, guard, daemon)
         self._guard_link.connect()
@@ -584,7 +584,7 @@ class Computer:
     # Guard and runner.
 
     def _new_runner(self, host: Host, guard: Guard) -> Runner:
-        boot = f"{self.name}-{self._serial}-{self._boots}.{self._runners}"
+        boot = f"{self.name}-{self._serial}-{self.boots}.{self._runners}"
         return Runner(host, guard, self._from_runner, boot)
 
     def _replace_guard(self, guard: Guard, end_exemption: Heal | None = None) -> None:

@@ -47,6 +47,11 @@ class Machine(Protocol):
         """Return whether it has power."""
         ...
 
+    @property
+    def boots(self) -> int:
+        """Return how often it has booted."""
+        ...
+
     def power_off(self) -> None:
         """Cut its power."""
         ...
@@ -91,12 +96,13 @@ class PowerSwitch:
     def _call(self, call: CallFenceAgent, feed: Callable[[Input], None]) -> None:
         """Let the agent run on `call.node`."""
         caller = self._machines.get(call.node)
+        boots = 0 if caller is None else caller.boots
 
         def answer(what: Answer) -> None:
             feed(FenceAgentAnswered(run=call.run, answer=what))
 
         def act() -> None:
-            if caller is None or not caller.is_on:
+            if caller is None or not caller.is_on or caller.boots != boots:
                 answer(Answer(error=f"{call.node} does not answer"))
                 return
             behavior = self._draw_behavior(call.instruction.action)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.lab.systemd_host import (
     SystemdHost,
     can_boot_systemd,
@@ -156,6 +157,9 @@ def test_stopping_the_drain_unit_puts_the_node_in_standby_until_reboot(
     assert {each["state"] for each in status["resources"]} == {"stopped"}
     (hold,) = status["holds"]
     assert (hold["kind"], hold["until_reboot"]) == ("standby", True)
+
+    assert host.run("systemctl", "start", "clusterd-drain")[0] == 0  # A soft reboot.
+    wait_until("its end", lambda: not json.loads(ctl(host, "status -o json"))["holds"])
 
 
 def test_containers_and_sessions_stop_after_the_drain_unit(host: SystemdHost) -> None:

@@ -10,6 +10,7 @@ from typing import Generic, TypeVar
 
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.membership.certificates import CertificateManager, watch_expiry
+from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.host.clock import wall_time
@@ -67,6 +68,7 @@ class Membership(ABC, Generic[E_co]):
         self._spawn(self.certificates.renew_periodically(engine.state))
         self._spawn(watch_expiry(engine, paths, self.certificates, log))
         self._spawn(_watch_disk_space(engine, paths, log))
+        self._spawn(end_shutdown_standby(engine, paths.run))
         self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
 
     @abstractmethod

@@ -31,7 +31,8 @@ _HEAD = 8192
 def is_virtual_machine() -> bool:
     """Tell whether a hypervisor can pause this machine, and its watchdog with it.
 
-    x86 has a CPU flag for that. Elsewhere the firmware tables name the hypervisor.
+    x86 has a CPU flag for that. Elsewhere the firmware tables name the hypervisor, and
+    systemd knows more of them.
     """
     return (
         "hypervisor" in _read("/proc/cpuinfo").partition("\n\n")[0].split()
@@ -39,7 +40,18 @@ def is_virtual_machine() -> bool:
         or Path("/proc/device-tree/hypervisor").exists()
         or "dummy-virt" in _read("/proc/device-tree/compatible")
         or bool(_VIRTUAL_PRODUCT.search(_read("/sys/class/dmi/id/modalias")))
+        or _systemd_finds_hypervisor()
     )
+
+
+def _systemd_finds_hypervisor() -> bool:
+    import subprocess  # noqa: PLC0415  # The guard imports this module, and stays small.
+
+    command = ["/usr/bin/systemd-detect-virt", "--vm", "--quiet"]
+    try:
+        return subprocess.run(command, check=False, timeout=2.0).returncode == 0  # noqa: S603
+    except (OSError, subprocess.TimeoutExpired):
+        return False
 
 
 def _read(path: str) -> str:

@@ -119,7 +119,10 @@ async def _retry_while_busy(
             return await _try_members(token, request, now_wall)
         except _BusyError as error:
             if clock() > deadline:
-                raise JoinError(error.text, "join again with the same token") from None
+                hint = "join again with the same token"
+                if "handshake" in error.text.lower():  # It has the first large packets.
+                    hint = f"check that the path carries the interface's MTU; {hint}"
+                raise JoinError(error.text, hint) from None
         longest = min(2 * longest, _BUSY_PAUSE_MAX)
         await asyncio.sleep(random.uniform(0, longest))  # noqa: S311  # Jitter.
 

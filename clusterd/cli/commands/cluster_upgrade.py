@@ -276,6 +276,11 @@ def _report(
         session.inform("The upgrade has halted. To continue, run this command again.")
         return fault.exit
     is_incomplete = result["pending"] or result["skipped"] or others
+    if result["upgraded"] and not is_incomplete:
+        session.inform(
+            "Next, on each node that runs it: systemctl try-restart clusterd-web\nOnce"
+            " you no longer need to downgrade: clusterctl cluster upgrade finalize"
+        )
     return Exit.DIFFERS if is_incomplete else Exit.DONE
 
 

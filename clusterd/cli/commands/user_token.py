@@ -146,7 +146,8 @@ def ui(session: Session, url: str, role: str | None, valid_for: float | None) ->
     )
     hint = (
         f"The link works once, until {_expiry(code)}, for {code['user']} with role"
-        f" {code['role']}. If the page does not load: systemctl status clusterd-web"
+        f" {code['role']}. If the page does not load:"
+        " systemctl enable --now clusterd-web"
     )
     session.print_result(LoginLinkDocument, link, link["url"], hint)
 

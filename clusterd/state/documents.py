@@ -74,6 +74,7 @@ ProblemKind = Literal[
     "reload-failed",
     "secret-not-loaded",
     "no-failover",
+    "replica-unpromotable",
     "rollout-unfinished",
     "rollout-halted",
     "proxy-outdated",

@@ -14,6 +14,7 @@ from clusterd.model.resource import (
     Primitive,
     Release,
     Resource,
+    Role,
     names_within,
     primitives_of,
 )
@@ -30,7 +31,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.bans import is_banned, is_promotion_banned
 from clusterd.views.pair import lacks_takeover
-from clusterd.views.promotion import promotion_obstacles
+from clusterd.views.promotion import nodes_in_role, promotion_obstacles
 
 NEEDS_FENCING = (
     "a lost node must be fenced before the resource can fail over, but there is no"
@@ -111,20 +112,34 @@ def failover_obstacles(
         each.last_failure and each.last_failure.code in _HARD_ERRORS
         for each in state.status.history.values()
     )
-    for resource, document in zip(
-        state.configuration.resources, documents, strict=True
-    ):
-        needs_fencing = not unfenced.isdisjoint(names_within(resource))
-        if isinstance(resource, Clone) and document["state"] != "unmanaged":
-            yield from _of_clone(resource, state, needs_fencing=needs_fencing)
+    found = [
+        (resource, document, not unfenced.isdisjoint(names_within(resource)))
+        for resource, document in zip(
+            state.configuration.resources, documents, strict=True
+        )
+    ]
+    of_clones = [
+        obstacle
+        for resource, document, needs_fencing in found
+        if isinstance(resource, Clone) and document["state"] != "unmanaged"
+        for obstacle in _of_clone(resource, state, needs_fencing=needs_fencing)
+    ]
+    yield from of_clones
+    reported = {each.resource for each in of_clones}
+    has_primaries = bool(state.status.promotions)
+    for resource, document, needs_fencing in found:
         if isinstance(resource, Clone) or document["state"] != "started":
             continue
-        if not document["expected"] or not (has_errors or needs_fencing):
+        if not document["expected"] or not (
+            has_errors or needs_fencing or has_primaries
+        ):
             continue
         together = _with_primaries(resource, state)
         targets = _targets(together, document["nodes"], state)
         name = resource.name
-        if targets and (cause := _errors_everywhere(together, targets, state)):
+        if targets and (
+            cause := _faults_everywhere(together, targets, state, reported)
+        ):
             hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
         elif targets and needs_fencing:
@@ -259,16 +274,10 @@ def _unfenced(state: Replicated, protection: Sequence[ProtectionDocument]) -> se
 
 def _with_primaries(resource: Resource, state: Replicated) -> list[Resource]:
     """Return the resource and those that mandatory colocations tie it to."""
-    configuration = state.configuration
     found = [resource]
     for dependent in found:  # The list grows.
-        names = names_within(dependent)
-        for each in configuration.constraints:
-            if not isinstance(each, Colocation) or each.resource not in names:
-                continue
-            primary = configuration.top_of(each.with_resource)
-            is_mandatory = each.score >= INFINITY and each.node_attribute is None
-            if is_mandatory and primary is not None and primary not in found:
+        for each, primary in _colocations_of([dependent], state):
+            if each.score > 0 and primary not in found:
                 found.append(primary)
     return found
 
@@ -291,18 +300,51 @@ def _targets(
     ]
 
 
-def _errors_everywhere(
-    together: Sequence[Resource], targets: Sequence[NodeName], state: Replicated
+def _faults_everywhere(
+    together: Sequence[Resource],
+    targets: Sequence[NodeName],
+    state: Replicated,
+    reported: Collection[str],
 ) -> str:
-    """Describe the hard errors on the targets; empty if one target has none."""
+    """Describe the hard errors and promotion scores that rule out all the targets.
+
+    Empty if one is usable, or only constraints and `reported` clones are in the way.
+    """
     parts = [part for each in together for part in primitives_of(each)]
+    colocations = list(_colocations_of(together, state))
     nodes: dict[str, list[str]] = {}
     for node in targets:
-        error = next(filter(None, (_hard_error(e, node, state) for e in parts)), "")
-        if not error:
+        errors = [_hard_error(each, node, state) for each in parts]
+        is_excluded = False
+        for each, other in colocations:
+            if each.score <= -INFINITY:
+                is_excluded |= node in nodes_in_role(state, other, each.with_role)
+            elif each.with_role is Role.PROMOTED and isinstance(other, Clone):
+                if other.name in reported or is_promotion_banned(other, node, state):
+                    is_excluded |= bool(promotion_obstacles(state, other, [node]))
+                elif promotion_obstacles(state, other, [node]):
+                    errors.append(f"{other.name} cannot be promoted")
+        if error := next(filter(None, errors), ""):
+            nodes.setdefault(error, []).append(node)
+        elif not is_excluded:
             return ""
-        nodes.setdefault(error, []).append(node)
     return "; ".join(f"{text} on {abbreviate(where)}" for text, where in nodes.items())
+
+
+def _colocations_of(
+    resources: Sequence[Resource], state: Replicated
+) -> Iterator[tuple[Colocation, Resource]]:
+    """Yield their mandatory colocations of either sign, with the other resource."""
+    names = {name for each in resources for name in names_within(each)}
+    for each in state.configuration.constraints:
+        if (
+            isinstance(each, Colocation)
+            and each.resource in names
+            and abs(each.score) >= INFINITY
+            and each.node_attribute is None
+            and (other := state.configuration.top_of(each.with_resource)) is not None
+        ):
+            yield each, other
 
 
 def _hard_error(primitive: Primitive, node: NodeName, state: Replicated) -> str:

@@ -61,6 +61,7 @@ from clusterd.views.promotion import (
     outdated_hint,
     promotion_obstacles,
     repair_hint,
+    replica_problems,
     unmonitored_problems,
 )
 from clusterd.views.protection import watchdog_problems
@@ -122,6 +123,9 @@ def problems(
         found.append(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
+    found += replica_problems(
+        state, {e["what"] for e in found if e["kind"] == "no-failover"}
+    )
     found += watchdog_problems(state, protection)
     found += fencing_problems(state)
     found += [*balancer_problems(state), *disk_problems(state)]

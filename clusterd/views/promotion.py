@@ -17,7 +17,12 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import wants_promotion
-from clusterd.views.bans import is_banned, node_attributes, promotion_constraints
+from clusterd.views.bans import (
+    is_banned,
+    is_promotion_banned,
+    node_attributes,
+    promotion_constraints,
+)
 from clusterd.views.problem_document import problem
 from clusterd.views.relations import colocation_pairs
 
@@ -140,6 +145,47 @@ def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -
     return text if former else ""
 
 
+def replica_problems(
+    state: Replicated, reported: Collection[str]
+) -> Iterator[ProblemDocument]:
+    """Yield a warning for the replicas that their agent rules out beside a primary.
+
+    The `reported` clones cannot fail over at all, which has its own problem.
+    """
+    for last in state.status.promotions:
+        clone = state.configuration.top_of(last.clone)
+        if not isinstance(clone, Clone) or clone.name in reported:
+            continue
+        running, primaries = (
+            active_instances(state, clone),
+            promoted_nodes(clone, state),
+        )
+        if running.keys().isdisjoint(primaries):
+            continue
+        scores = {
+            node: score
+            for node in running
+            if node not in primaries
+            and not is_promotion_banned(clone, node, state)
+            and (score := score_in(clone, node_attributes(state, node)) or 0) < 0
+            and score_obstacle(state, clone, node)
+        }
+        if scores:
+            text = f"{clone.name} runs on {abbreviate(scores)}, but cannot be promoted"
+            cause = abbreviate(f"{n}: promotion score {e}" for n, e in scores.items())
+            hint = (
+                "check the replication; the agent decides which replica can be promoted"
+            )
+            yield problem(
+                "replica-unpromotable",
+                "warning",
+                clone.name,
+                f"{text} there",
+                cause,
+                hint,
+            )
+
+
 def unmonitored_problems(state: Replicated) -> Iterator[ProblemDocument]:
     """Yield a warning for each running promotable clone with an unmonitored role."""
     for clone in state.configuration.resources:
@@ -168,7 +214,7 @@ def _colocation_scores(
         other = configuration.top_of(each.with_resource)
         if each.resource not in names or other is None or other is clone:
             continue
-        places = _nodes_in_role(state, other, each.with_role)
+        places = nodes_in_role(state, other, each.with_role)
         leaves = not set(places).isdisjoint(promoted_nodes(clone, state))
         key = each.node_attribute or "#uname"
         values = {node_attributes(state, place).get(key) for place in places}
@@ -187,9 +233,10 @@ def _promoted_colocations(configuration: Configuration) -> list[Colocation]:
     return [each for each in pairs if each.role is Role.PROMOTED]
 
 
-def _nodes_in_role(
+def nodes_in_role(
     state: Replicated, resource: Resource, role: Role | None
 ) -> list[NodeName]:
+    """Return where a resource is active; in `role`, if one is given."""
     status = state.status
     return [
         node

@@ -155,6 +155,8 @@ class FakeBackend:
     """If False, the planner hangs."""
     failing: set[tuple[str, str, str]] = field(default_factory=set)
     """(node, primitive, operation) that fail."""
+    uninstalled: set[tuple[str, str]] = field(default_factory=set)
+    """The (node, primitive) pairs whose agent answers "not installed"."""
     running: set[tuple[str, str]] = field(default_factory=set)
     """The (node, primitive) pairs that are actually running."""
     promoted: set[tuple[str, str]] = field(default_factory=set)
@@ -670,6 +672,8 @@ class FakeBackend:
         code, reason = ExitCode.SUCCESS, ""
         if (operation.node, name, operation.operation) in self.failing:
             code, reason = ExitCode.GENERIC_ERROR, "cannot bind :443"
+        elif key in self.uninstalled:
+            code = ExitCode.NOT_INSTALLED
         elif operation.operation == "monitor":
             running = ExitCode.PROMOTED if key in self.promoted else ExitCode.SUCCESS
             code = running if key in self.running else ExitCode.NOT_RUNNING

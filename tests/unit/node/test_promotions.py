@@ -522,6 +522,9 @@ def test_status_reports_that_no_replica_can_be_promoted():
     found = problems(world)["no-failover"]
     assert found["cause"] == "n2: promotion score -1000; n3: no promotion score"
     rate(world, n3=0)
+    (found,) = problems(world).values()
+    assert found["text"] == "dbs runs on n2, but cannot be promoted there"
+    rate(world, n2=0)
     assert problems(world) == {}
 
 

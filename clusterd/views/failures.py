@@ -48,20 +48,25 @@ def failures(state: Replicated, now_wall: float) -> tuple[Failure, ...]:
     )
 
 
-def failed_starts(state: Replicated) -> set[ResourceName]:
-    """Return the top-level resources with a primitive whose latest start failed.
+def failed_starts(state: Replicated) -> dict[ResourceName, str]:
+    """Describe, by top-level resource, a primitive's latest start if that failed.
 
     This reads the history, because a retry clears the recorded failure before it runs.
     """
-    has_failed: dict[str, bool] = {}
+    failures: dict[ResourceName, str] = {}
     for each in state.history:
         if each.kind not in ("started", "failed"):
             continue
         if (each.operation or old_operation(each.kind, each.text)) == "start":
+            text = f"the last start failed on {each.node}: {each.cause}"
             name = history_name(InstanceName(each.resource))
-            has_failed[name] = each.kind == "failed"
-    names = (ResourceName(name) for name, failed in has_failed.items() if failed)
-    return {top.name for top in map(state.configuration.top_of, names) if top}
+            failures[name] = text if each.kind == "failed" else ""
+    top_of = state.configuration.top_of
+    return {
+        top.name: text
+        for name, text in failures.items()
+        if text and (top := top_of(name))
+    }
 
 
 def restart_loops(state: Replicated) -> Iterator[ProblemDocument]:

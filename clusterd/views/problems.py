@@ -279,6 +279,7 @@ def _resources(
             found = _not_running(resource, by_name, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
                 found["severity"] = "error"
+                found["cause"] = found["cause"] or retried[resource.name]
             if is_fence_device(resource) and found["kind"] != "resource-failed":
                 text = f"fence device {resource.name} is not monitored"
                 cause = "no node can run it at present; it is still used for fencing"

@@ -5,7 +5,7 @@ it is.
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
@@ -178,7 +178,7 @@ def _is_down(
     resource: Resource,
     document: ResourceDocument,
     state: Replicated,
-    retried: set[ResourceName],
+    retried: Collection[ResourceName],
 ) -> bool:
     """Tell whether a managed resource that should run provides no service.
 

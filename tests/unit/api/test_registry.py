@@ -37,7 +37,7 @@ ROLES = {
         attribute-set cluster-destroy cluster-init cluster-join cluster-leave
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
         config-apply confirm-off constraint-set facts node-convert node-reload
-        fail fence fencing-test node-link node-remove rotate-keys secret-set
+        fail fence fencing-test node-link node-remove rotate-keys secret-set secrets
         node-address
         backup restore restore-confirm restore-upload
         target-role timing-set upgrade-finalize user-create user-remove users vote

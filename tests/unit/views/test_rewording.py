@@ -151,7 +151,7 @@ def outcomes(backend):
         "codes": [each.exit_code for each in waits],
         "rollout": has_rollout(SimpleNamespace(status=lambda: status)),
         "health": (status["health"], nagios_result(status)[1]),
-        "failed starts": failures.failed_starts(backend.state()),
+        "failed starts": set(failures.failed_starts(backend.state())),
         "problems": [tuple(map(each.get, keys)) for each in status["problems"]],
         "buttons": buttons(status),
     }
@@ -190,7 +190,7 @@ def test_entries_of_format_2_give_the_same_fields_as_those_of_format_3():
 
     assert not any(e.operation or e.subjects for e in old.state().history)
     assert fields(old) == fields(new)
-    assert failures.failed_starts(old.state()) == {"data"}
+    assert failures.failed_starts(old.state()).keys() == {"data"}
 
 
 def test_documents_of_an_older_daemon_give_the_same_outcomes():

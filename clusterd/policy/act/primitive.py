@@ -38,7 +38,7 @@ def create_primitive(w: World, resource: Resource) -> None:
         action = required_stop(w, resource, node)
         action.migration_abort = action.dangling = True
     movement = _plan_movement(w, resource)
-    _check_activity(resource, movement)
+    _check_activity(w, resource, movement)
     if resource.start_pending:
         start(w, resource, movement.assigned, optional=True).always_in_graph = True
     if not movement.moving:
@@ -68,7 +68,7 @@ def _plan_movement(w: World, resource: Resource) -> _Movement:
     )
 
 
-def _check_activity(resource: Resource, movement: _Movement) -> None:
+def _check_activity(w: World, resource: Resource, movement: _Movement) -> None:
     """Handle a partial migration or a multiply active resource (ACT-17..20)."""
     total, clean = active_counts(resource)
     source, target = resource.partial_source, resource.partial_target
@@ -88,7 +88,11 @@ def _check_activity(resource: Resource, movement: _Movement) -> None:
     elif resource.multiple_active is MultipleActive.STOP_START:
         movement.need_stop = True
     elif resource.multiple_active is MultipleActive.STOP_UNEXPECTED:
-        movement.need_stop = resource.stop_unexpected = True
+        # Pacemaker skips a due restart there, and then monitors the new definition.
+        kept = movement.assigned
+        is_changed = kept is not None and kept.name in resource.redefined_on
+        movement.need_stop = True
+        resource.stop_unexpected = not (w.cib.is_live and is_changed)
 
 
 def _check_state(w: World, resource: Resource, movement: _Movement) -> None:

@@ -180,6 +180,8 @@ def _restart(
     """Require the operation on any node; a required start causes a restart."""
     if interval == 0 and task in _STARTS:
         task = "start"
+    if task == "start":
+        resource.redefined_on += (node.name,)
     key = op_key(resource.id, task, interval)
     action = ensure_action(w, resource, key, task, None, optional=False)
     set_reason(action, REDEFINED, overwrite=True, rule="HIS-103", source=resource.id)

@@ -133,6 +133,8 @@ class Resource:
     migratable: bool = False
     """allow-migrate, until something forbids it (ACT-60)."""
     stop_unexpected: bool = False
+    redefined_on: tuple[str, ...] = ()
+    """The nodes on which it runs with a definition that needs a restart."""
     restarting: bool = False
     exclusive_probes: bool = False
     """Whether `resource-discovery=exclusive` applies (PLC-17)."""

@@ -6,11 +6,19 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import RaftReceived, RemovalReported
-from clusterd.state.command import Configure, RemoveMember, SetAttributes, SetHold
+from clusterd.state.command import (
+    CleanUp,
+    ClearHold,
+    Configure,
+    RemoveMember,
+    SetAttributes,
+    SetHold,
+)
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.configured import loaded, running
 from tests.unit.node.harness import N1, N2, N3, WALL
 from tests.unit.node.pairs import (
+    PREFERS,
     other,
     pair,
     power_off,
@@ -308,3 +316,29 @@ def test_holder_is_removed_only_when_it_has_stopped_the_resources():
     assert isinstance(world.request(N1, RemoveMember(node=N2, wall=WALL)), Accepted)
     world.run(1.0)
     assert "isolated" not in {each.kind for each in world.state(N1).history}
+
+
+def test_changed_holder_is_restarted_also_while_there_is_a_second_one():
+    vip = "{agent: test:Echo, params: {v: %s}, meta: {on-doubt: start}}"
+    text = f"resources: {{vip: {vip}}}\n"
+    world = pair(text % "old" + PREFERS % N1)
+    world.computers[N2].active.add("vip")
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
+    world.request(N1, CleanUp())
+    world.configure(
+        N1, loaded("nodes: {n1: {}, n2: {}}\n" + text % "new" + PREFERS % N1)
+    )
+    world.run(1.0)
+    forget_calls(world)
+
+    world.request(N1, ClearHold(kind=HoldKind.MAINTENANCE))
+    world.run(2.0)
+
+    runs = [
+        (e.action, e.environment["OCF_RESKEY_v"]) for e in world.computers[N1].executed
+    ]
+    assert [each for each in runs if each != ("monitor", "old")][:2] == [
+        ("stop", "old"),
+        ("start", "new"),
+    ]
+    assert world.holders() == [N1]

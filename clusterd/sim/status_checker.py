@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 from clusterd.model.activity import may_be_active, may_be_promoted
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Primitive, Role, primitives_of
@@ -222,6 +223,7 @@ def _require_waits(
             if (history := state.status.of(each.name, name)) is not None
         ]
         is_single = isinstance(state.configuration.top_of(name), Primitive)
+        is_single &= name not in started_without_quorum(state.configuration)
         for each in (
             histories if is_single and not any(map(is_active, histories)) else ()
         ):

@@ -179,11 +179,12 @@ def _unheard(member: Member, local: LocalView) -> _NodeProblem:
             plural=f"{here} receives no heartbeats from {{}}",
             hint=f"check that the remote members can connect to {here}",
         )
+    others = ", but other nodes do" if len(local.voters) > 2 else ""
     return _NodeProblem(
         member=member,
         kind="node-unheard",
         severity="warning",
-        text=f"{here} receives no heartbeats from {name}, but other nodes do",
+        text=f"{here} receives no heartbeats from {name}{others}",
         plural="",
         cause=f"check the network between {here} and {name}",
         hint="clusterctl node link list",

@@ -335,6 +335,11 @@ class NodeMachine:
         own = self.state.member(self.settings.name)
         return own is not None and own.has_vote
 
+    @property
+    def is_in_charge(self) -> bool:
+        """Whether this node leads, and has begun to coordinate in this term."""
+        return self._coordinator.is_in_charge
+
     def _live_leader(self, now: float) -> NodeName | None:
         """Return the leader, unless it was silent for the longest election timeout.
 

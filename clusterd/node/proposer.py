@@ -16,7 +16,16 @@ from clusterd.node.lease import exclusive_on
 from clusterd.node.raft_driver import RaftDriver
 from clusterd.node.state_machine import Applied, StateMachine
 from clusterd.raft.entry import Entry
-from clusterd.state.command import Admit, Command, Record, StartFencing, single_commands
+from clusterd.state.command import (
+    Admit,
+    Command,
+    EndFencing,
+    Intend,
+    Record,
+    StartFencing,
+    TakeOver,
+    single_commands,
+)
 from clusterd.state.reply import Refusal, Refused
 
 RETRY_INTERVAL = 0.5
@@ -27,6 +36,8 @@ Proposals are rarely lost, and duplicates add load to voters that are already sl
 PROPOSAL_TIMEOUT = 30.0
 """Seconds after which a proposal that was not applied is abandoned."""
 MAX_PENDING_PROPOSALS = 1000
+_AWAITED = (TakeOver, Intend, EndFencing)
+"""The coordinator proposes these only once and waits for them, so no limit applies."""
 
 
 @dataclass(slots=True)
@@ -40,6 +51,11 @@ class PendingProposal:
     next_at: float
     from_coordinator: bool = False
     """Issued by the local coordinator; dropped when this node loses leadership."""
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether it is retried for as long as this node leads."""
+        return self.from_coordinator and isinstance(self.command, _AWAITED)
 
 
 class PendingProposals:
@@ -64,7 +80,8 @@ class PendingProposals:
 
         `correlation_id` identifies the client that waits for the reply, if any.
         """
-        if len(self._proposals) >= MAX_PENDING_PROPOSALS:
+        is_awaited = from_coordinator and isinstance(command, _AWAITED)
+        if len(self._proposals) >= MAX_PENDING_PROPOSALS and not is_awaited:
             return None
         self._serial += 1
         request = request or f"{self._prefix}/{self._serial}"
@@ -109,7 +126,9 @@ class PendingProposals:
         """Return the proposals to send now, and schedule their next retry."""
         chosen = [each for each in self._proposals.values() if each.next_at <= now]
         for each in chosen:
-            each.next_at = now + max(RETRY_INTERVAL, now - each.since)
+            each.next_at = now + max(
+                RETRY_INTERVAL, min(now - each.since, PROPOSAL_TIMEOUT)
+            )
         return chosen
 
     def resend_all(self, now: float) -> None:
@@ -120,7 +139,9 @@ class PendingProposals:
     def pop_expired(self, now: float) -> list[PendingProposal]:
         """Remove and return the proposals that have timed out."""
         expired = [
-            p for p in self._proposals.values() if now - p.since > PROPOSAL_TIMEOUT
+            p
+            for p in self._proposals.values()
+            if now - p.since > PROPOSAL_TIMEOUT and not p.is_awaited
         ]
         for each in expired:
             del self._proposals[each.request]

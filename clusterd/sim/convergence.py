@@ -41,6 +41,8 @@ def convergence_problems(
         for name, machine in machines.items()
         if machine.state.index != newest.index
     ]
+    if not any(each.is_in_charge for each in machines.values()):
+        found.append("no node coordinates")
     found.extend(_members(scenario, newest))
     found.extend(_operations(newest))
     found.extend(_views(views, newest))

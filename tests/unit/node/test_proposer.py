@@ -14,7 +14,7 @@ from clusterd.node.proposer import (
     PendingProposals,
     ResultBatcher,
 )
-from clusterd.state.command import CleanUp, Record, RemoveMember
+from clusterd.state.command import CleanUp, Record, RemoveMember, TakeOver
 
 
 def _result(
@@ -183,6 +183,19 @@ def test_expired_proposal_is_returned_once() -> None:
     assert late == [old]
     assert pending.pop_expired(PROPOSAL_TIMEOUT + 0.1) == []
     assert pending.take_due(PROPOSAL_TIMEOUT + 0.1) == [young]
+
+
+def test_takeover_of_a_new_leader_is_neither_refused_nor_abandoned() -> None:
+    pending = PendingProposals("n1/a")
+    for _ in range(MAX_PENDING_PROPOSALS):
+        pending.add(ONE, None, now=0.0)
+    command = TakeOver(node=NodeName("n1"), term=2, wall=0.0)
+
+    takeover = pending.add(command, None, now=0.0, from_coordinator=True)
+    pending.pop_expired(100 * PROPOSAL_TIMEOUT)
+
+    assert pending.take_due(100 * PROPOSAL_TIMEOUT) == [takeover]
+    assert pending.deadline() == 101 * PROPOSAL_TIMEOUT
 
 
 def test_proposals_beyond_the_limit_are_refused() -> None:

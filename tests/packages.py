@@ -20,6 +20,7 @@ def main(directory: Path) -> None:
         released = pool.submit(released_package, LATEST)
         build = [copy_source(Path(source)) / "scripts/deb", "--output", directory]
         built = Path(subprocess.check_output(build, text=True).strip())
+        (directory / "clusterd.deb").unlink(missing_ok=True)
         (directory / "clusterd.deb").symlink_to(built)
         released.result()
 

@@ -150,7 +150,8 @@ def replica_problems(
 ) -> Iterator[ProblemDocument]:
     """Yield a warning for the replicas that their agent rules out beside a primary.
 
-    The `reported` clones cannot fail over at all, which has its own problem.
+    The `reported` clones cannot fail over at all, which has its own problem. `-inf` is
+    left out: `pgsql` gives it to each healthy replica that is not the synchronous one.
     """
     for last in state.status.promotions:
         clone = state.configuration.top_of(last.clone)
@@ -168,6 +169,7 @@ def replica_problems(
             if node not in primaries
             and not is_promotion_banned(clone, node, state)
             and (score := score_in(clone, node_attributes(state, node)) or 0) < 0
+            and score > -INFINITY
             and score_obstacle(state, clone, node)
         }
         if scores:

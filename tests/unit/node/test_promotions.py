@@ -524,8 +524,9 @@ def test_status_reports_that_no_replica_can_be_promoted():
     rate(world, n3=0)
     (found,) = problems(world).values()
     assert found["text"] == "dbs runs on n2, but cannot be promoted there"
-    rate(world, n2=0)
-    assert problems(world) == {}
+    for score in (0, "-INFINITY"):
+        rate(world, n2=score)
+        assert problems(world) == {}
 
 
 def constrain_replicas(world, score):

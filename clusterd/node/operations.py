@@ -30,6 +30,10 @@ class OperationInbox:
 
     def __init__(self, node: NodeName) -> None:
         self._node = node
+        self._admission = (0, "")
+        """The session and boot ID in the state."""
+        self._recurring: dict[str, dict[tuple[str, float], Operation]] = {}
+        """The monitors passed to the executor, by resource, action and interval."""
         self._adopted = False
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
@@ -126,11 +130,11 @@ class OperationInbox:
         for an earlier one may have run already, and its admission will drop it. After a
         reboot, the cluster would not even know what the operation has started.
         """
+        found: list[ExecutorCommand] = self._cancel_old_monitors(state)
         if not self._adopted:
             self._adopted = True
             self._new = []
-            return [self._adopt(state, must_wait)]
-        found: list[ExecutorCommand] = []
+            return [*found, self._adopt(state, must_wait)]
         candidates = [*self._waiting, *self._new]
         self._waiting, self._new = [], []
         self._needs_lease = self._needs_admission = False
@@ -149,7 +153,34 @@ class OperationInbox:
                 self._waiting.append(each)
             else:
                 found.append(Begin(operation=each))
+                self._remember(each)
         return found
+
+    def _remember(self, operation: Operation) -> None:
+        name = history_name(operation.instance)
+        if operation.interval:
+            self._recurring.setdefault(name, {})[
+                operation.operation, operation.interval
+            ] = operation
+        elif operation.operation == "stop":
+            self._recurring.pop(name, None)
+
+    def _cancel_old_monitors(self, state: Replicated) -> list[ExecutorCommand]:
+        """End the monitors that the state has dropped at this node's admission.
+
+        They would run for ever, and that of an address would put it under the lease
+        even when it belongs to another resource.
+        """
+        member = state.member(self._node)
+        if member is None or (member.session, member.boot) == self._admission:
+            return []
+        self._admission = member.session, member.boot
+        return [
+            Cancel(operation=monitors.pop(key))
+            for monitors in self._recurring.values()
+            for key, each in list(monitors.items())
+            if not state.status.is_scheduled(each)
+        ]
 
     def _adopt(
         self, state: Replicated, must_wait: Callable[[Operation], bool] | None
@@ -157,6 +188,8 @@ class OperationInbox:
         own = state.status.histories_on(self._node)
         pending = [each for h in own for each in h.pending]
         recurring = [each for h in own for each in h.recurring.values()]
+        for each in recurring:
+            self._remember(each)
         self._waiting = [each for each in pending if _needs_lease(state, each)]
         self._needs_lease = bool(self._waiting)
         if must_wait is not None:

@@ -4,6 +4,7 @@ from clusterd.state.command import SetSecret
 from clusterd.state.secrets import DELETIONS_KEPT, set_secret
 from tests.unit.node.configured import loaded, running
 from tests.unit.node.harness import N1, N3, WALL
+from tests.unit.node.pairs import power_off
 
 SITE = """
 nodes: {n1: {}, n2: {}, n3: {}}
@@ -51,6 +52,20 @@ def test_record_stays_while_an_absent_node_may_run_the_resource():
     world.run(5.0)
     assert names(world) == {"kept", "app1", "proxy1"}
     assert not any(e.startswith("proxy0") for e in world.computers[N3].active)
+
+
+def test_rebooted_node_does_not_keep_monitoring_what_has_moved():
+    world = running(SITE % {"number": 0})
+    (node,) = (name for name, e in world.computers.items() if "app0" in e.active)
+    power_off(world, node)
+    world.run(5.0)
+    world.start(node)
+    world.run(5.0)
+    world.computers[node].executed.clear()
+
+    world.run(5.0)
+
+    assert "app0" not in {each.instance for each in world.computers[node].executed}
 
 
 def test_only_the_latest_deletions_of_secrets_are_kept():

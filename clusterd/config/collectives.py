@@ -1,6 +1,6 @@
 """Read the `groups`, `clones` and `bundles` sections (collective resources)."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.config.bundles import read_bundle
@@ -138,11 +138,13 @@ class CollectiveReader:
             params=entry.texts("params"),
             rules=read_rules(entry, COLLECTIVE_RULE),
             synchronous_replicas=entry.maybe_integer("synchronous-replicas"),
+            rejoin_command=entry.text("rejoin-command"),
+            rejoin_if=entry.text("rejoin-if"),
+            rejoin_timeout=entry.maybe_duration("rejoin-timeout"),
         )
-        if needed := _synchronous_requirement(clone):
-            text = f"`synchronous-replicas` needs {needed}"
-            at = entry.key_span("synchronous-replicas")
-            entry.report.error(Code.BAD_VALUE, text, at)
+        for key, needed in _unmet_requirements(clone) if child else ():
+            text = f"`{key}` needs {needed}"
+            entry.report.error(Code.BAD_VALUE, text, entry.key_span(key))
         if child is not None:
             self.clones[name] = clone
 
@@ -227,17 +229,36 @@ class CollectiveReader:
         return True
 
 
-def _synchronous_requirement(clone: Clone) -> str:
-    """Return what the clone lacks for its `synchronous-replicas`; empty if nothing."""
-    count = clone.synchronous_replicas
-    if count is None:
-        return ""
+def _unmet_requirements(clone: Clone) -> Iterator[tuple[str, str]]:
+    """Yield each key about replicas that cannot take effect, with what it needs."""
+    lack = _replication_requirement(clone)
+    if (count := clone.synchronous_replicas) is not None:
+        if lack:
+            yield "synchronous-replicas", lack
+        elif clone.maximum is not None and 0 < clone.maximum <= count:
+            text = f"at least {count + 1} instances, but `max` is {clone.maximum}"
+            yield "synchronous-replicas", text
+    commands = {"rejoin-command": clone.rejoin_command, "rejoin-if": clone.rejoin_if}
+    for key, command in commands.items():
+        if command is not None and not command.strip():
+            yield key, "a command"
+    if clone.rejoin_command is None:
+        others = {"rejoin-if": clone.rejoin_if, "rejoin-timeout": clone.rejoin_timeout}
+        yield from ((k, "`rejoin-command`") for k, e in others.items() if e is not None)
+    elif lack:
+        yield "rejoin-command", lack
+    elif clone.maximum == 1:
+        yield "rejoin-command", "at least 2 instances, but `max` is 1"
+    elif isinstance(clone.child, Group):
+        yield "rejoin-command", "a clone of a single resource, not of a group"
+
+
+def _replication_requirement(clone: Clone) -> str:
+    """Return what the clone lacks to have one primary and replicas, or nothing."""
     if not clone.promotable:
         return "`promotable: true`"
     if clone.promoted_maximum not in (None, 1):
         return "a single primary (`promoted-max: 1`)"
-    if clone.maximum is not None and 0 < clone.maximum <= count:
-        return f"at least {count + 1} instances, but `max` is {clone.maximum}"
     if clone.globally_unique or clone.lacks_named_instances:
         return "a clone that is not globally unique"
     return ""

@@ -428,6 +428,33 @@ CLONE = Shape(
             minimum=1,
             maximum=10_000,
         ),
+        Field(
+            "rejoin-command",
+            Kind.TEXT,
+            "Shell command that makes the data of a stopped instance that of a replica."
+            " It runs as root, with the resource's parameters in `OCF_RESKEY_*`, on a"
+            " former primary that has failed and on a node where `rejoin-if` has"
+            " succeeded: only beside a healthy primary, and on one node at a time. The"
+            " instance does not start until it has exited with 0. For a promotable"
+            " clone of one resource, with one primary.",
+            unset="an operator rebuilds such an instance",
+        ),
+        Field(
+            "rejoin-if",
+            Kind.TEXT,
+            "Shell command that examines a replica with a negative promotion score, or"
+            " one that is down after a failure. It exits with 0 if the replica needs"
+            " `rejoin-command`, and with 1 if not. It must change nothing, and its"
+            " timeout is 60s.",
+            unset="only former primaries rejoin",
+        ),
+        Field(
+            "rejoin-timeout",
+            Kind.DURATION,
+            "Time after which `rejoin-command` is killed and counts as failed.",
+            unset="1h",
+            minimum=1,
+        ),
         Field("params", Kind.TEXTS, "Default parameters for the instances."),
         Field(
             "meta",

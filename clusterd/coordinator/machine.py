@@ -43,6 +43,7 @@ from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition, Verb
+from clusterd.state import rejoins
 from clusterd.state.command import (
     Backoff,
     ClearHold,
@@ -318,7 +319,13 @@ class CoordinatorMachine:
     ) -> list[Effect]:
         if context.state.format < FORMAT_2:
             return []
-        effects = self._dispatch_unplanned(transition.probes, context)
+        # A plan may see delayed scores. Refused rejoins must not hold up planning.
+        due = (
+            each
+            for each in transition.probes
+            if not each.command or not rejoins.rejection_reason(context.state, each)
+        )
+        effects = self._dispatch_unplanned(due, context)
         if transition.retries:
             effects.append(Propose(command=Backoff(retried=transition.retries)))
         return effects
@@ -384,8 +391,10 @@ class CoordinatorMachine:
         if replan is not Replan.CONDITIONAL:
             return replan is not Replan.NEVER
         match command:
-            case Intend():
-                return bool(_refused(command, context))
+            case Intend(operations=operations):
+                # The cluster converges while a rejoin command runs.
+                is_rejoin = any(each.command for each in operations)
+                return is_rejoin or bool(_refused(command, context))
             case Record(results=results):
                 is_unexpected = self._has_unexpected_result(results)
                 return is_unexpected or _ends_a_timeout(context.state, results)

@@ -263,6 +263,9 @@ def _status_changes(
         *_differing(*({e.name: e for e in s.removed} for s in both)),
     ):
         yield Change(_top(before, name), None)
+    rejoins = ({(e.clone, e.node): e for e in s.rejoins} for s in both)
+    for name, _ in _differing(*rejoins):
+        yield Change(_top(before, name), None)
     if _other_fields(old) != _other_fields(new):
         yield Change(None, None)
 
@@ -279,6 +282,7 @@ def _other_fields(status: Status) -> Status:
         rollouts=(),
         removed=(),
         promotions=(),
+        rejoins=(),
         killed={},  # No plan reads it.
     )
 

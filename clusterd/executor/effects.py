@@ -47,6 +47,8 @@ class RunAgent:
     """The explicit release class; empty if there is none. None: not known."""
     ignores_failed_stop: bool = False
     """The stop operation has `on-fail: ignore`, so leftovers do not fail it."""
+    command: str = ""
+    """A shell command to run in place of the agent."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

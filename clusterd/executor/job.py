@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from clusterd.agents.invocation import agent_input
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.recurring import Recurrence
-from clusterd.model.names import NodeName
+from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.status import Operation
 
 CHANGES = frozenset(
@@ -35,6 +35,16 @@ RUNNER_GRACE = 10.0
 They are counted in two halves. If the daemon was frozen beyond the first, it still has
 the second to read a result that has been waiting.
 """
+
+
+def runner_instance(operation: Operation) -> InstanceName:
+    """Return the name under which an operation is queued, and its processes are known.
+
+    A rejoin command has its own: it must neither delay the instance's operations, nor
+    count as its process. No resource name contains `@`.
+    """
+    name = operation.instance
+    return InstanceName(f"{history_name(name)}@rejoin") if operation.command else name
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,12 +84,14 @@ class Job:
             run=self.run,
             agent=operation.agent,
             action=operation.operation,
-            instance=operation.instance,
+            instance=runner_instance(operation),
+            command=operation.command,
             environment=invocation.environment,
             stdin=invocation.stdin,
             timeout=operation.timeout,
             watch=operation.watch and operation.operation not in DEACTIVATING,
-            forced=bool(self.forced_by),
+            # No process of a command may outlive it, even in a session of its own.
+            forced=bool(self.forced_by or operation.command),
             exclusive=operation.exclusive and operation.operation in ACTIVATING,
             leased=operation.exclusive,
             inspect=operation.exclusive

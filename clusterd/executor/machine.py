@@ -35,7 +35,13 @@ from clusterd.executor.inputs import (
     RunnerLost,
     Wake,
 )
-from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
+from clusterd.executor.job import (
+    CHANGES,
+    DEACTIVATING,
+    Job,
+    RunningJob,
+    runner_instance,
+)
 from clusterd.executor.queue import ConcurrencyLimit, QueueTimers, ResourceQueue
 from clusterd.executor.recurring import Recurrence, initial_delay
 from clusterd.executor.reports import UncommittedResults
@@ -118,7 +124,7 @@ class ExecutorMachine:
             case Begin(operation=operation):
                 self._begin(operation, now)
             case Cancel(operation=operation):
-                self._cancel(operation)
+                self._cancel(operation, now)
             case Adopt():
                 self._adopt(what, now)
             case Recorded(operation_id=name, finished_wall=wall):
@@ -153,7 +159,7 @@ class ExecutorMachine:
     def _begin_once(
         self, operation: Operation, now: float, boot: str | None = None
     ) -> None:
-        queue = self._queue_for(operation.instance)
+        queue = self._queue_for(runner_instance(operation))
         if operation.operation in CHANGES:
             for key in queue.recurring_keys():
                 self._end_recurring(queue, key)
@@ -176,13 +182,20 @@ class ExecutorMachine:
         self._parameters.record(operation)
         return recurrence
 
-    def _cancel(self, operation: Operation) -> None:
-        queue = self._queues.get(history_name(operation.instance))
-        if queue is not None:
-            self._touch(queue)
-            self._end_recurring(
-                queue, monitor_key(operation.operation, operation.interval)
+    def _cancel(self, operation: Operation, now: float) -> None:
+        queue = self._queues.get(history_name(runner_instance(operation)))
+        if queue is None:
+            return
+        self._touch(queue)
+        if not operation.command:
+            key = monitor_key(operation.operation, operation.interval)
+            self._end_recurring(queue, key)
+        elif (job := queue.remove(operation.operation_id)) is not None:
+            self._abandon(job)
+            result = result_without_exit(
+                operation, self._node, Outcome.CANCELLED, "cancelled", self._wall(now)
             )
+            self._report(result, (), now)
 
     def _end_recurring(self, queue: ResourceQueue, key: str) -> None:
         job = queue.end_recurring(key)

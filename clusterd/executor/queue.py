@@ -72,6 +72,15 @@ class ResourceQueue:
         self.running = None
         return job
 
+    def remove(self, run: str) -> Job | None:
+        """Remove a queued or running job and return it; None if there is none."""
+        if self.running is not None and self.running.job.run == run:
+            job, self.running = self.running.job, None
+            return job
+        found = next((each for each in self._jobs if each.run == run), None)
+        self._jobs = deque(each for each in self._jobs if each is not found)
+        return found
+
     def monitor(self) -> Recurrence | None:
         """Return the monitor to run on an event: the most frequent one."""
         monitors = [

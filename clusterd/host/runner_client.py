@@ -232,7 +232,12 @@ class RunnerClient:
         except ValueError as error:
             self._fail(effect.run, str(error))
             return
-        argv = agent_argv(name, directories, effect.action)
+        # The runner takes the last word for the action; the shell makes it `$0`.
+        argv = (
+            ("/bin/sh", "-c", effect.command, effect.action)
+            if effect.command
+            else agent_argv(name, directories, effect.action)
+        )
         if argv is None:
             self._fail(
                 effect.run, f"agent `{name}` {not_found_message(name, directories)}"

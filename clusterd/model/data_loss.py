@@ -97,6 +97,11 @@ def staying_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:
     A transition stops instances before it promotes, so the agent would not compare one
     that is banned or in standby.
     """
+    return _healthy_instances(state, clone) - leaving_nodes(state, clone)
+
+
+def leaving_nodes(state: ClusterFacts, clone: Clone) -> set[NodeName]:
+    """Return the nodes that are in standby, or from which the clone is banned."""
     status, names = state.status, names_within(clone)
     leaving = {each.name for each in state.configuration.nodes if each.standby}
     leaving.update(
@@ -106,7 +111,7 @@ def staying_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:
         if each.kind is HoldKind.STANDBY
         or (each.kind is HoldKind.BAN and each.resource in names)
     )
-    return _healthy_instances(state, clone) - leaving
+    return leaving
 
 
 def track_replicas(

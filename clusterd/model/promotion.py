@@ -41,6 +41,9 @@ class Promotion:
     followers: tuple[NodeName, ...] = ()
     """The replicas with a promotion score of at least 0 when they last ran beside the
     primary on `node`."""
+    overridden: tuple[NodeName, ...] = ()
+    """The nodes that may have the only copy of a commit, because an operator has forced
+    a promotion elsewhere. Each stays until it rejoins or is promoted (log format 4)."""
 
 
 def is_promotable(resource: Resource) -> bool:

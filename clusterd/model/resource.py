@@ -253,6 +253,10 @@ class Clone:
     """
     synchronous_replicas: int | None = None
     """The number of replicas that acknowledge each commit (log format 4)."""
+    rejoin_command: str | None = None
+    """With the next two: how an instance is made a replica again (log format 4)."""
+    rejoin_if: str | None = None
+    rejoin_timeout: float | None = None
 
     @property
     def lacks_named_instances(self) -> bool:

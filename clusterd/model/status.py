@@ -76,6 +76,8 @@ class Move:
     """`node` is promoted although it is a former primary (log format 3)."""
 
 
+REJOIN, REJOIN_IF = "rejoin", "rejoin-if"
+"""The operations that run a clone's `rejoin-command` and `rejoin-if`."""
 _CLONE_META = (
     "clone",
     "clone_name",
@@ -126,6 +128,8 @@ class Operation:
     only_scores: bool = False
     """A one-off monitor that lets the agent finish its promotion scores before a
     switchover. Its result is ignored (log format 4)."""
+    command: str = ""
+    """The shell command that runs in place of the agent; see `Rejoin` (format 4)."""
 
     @property
     def finds_evidence(self) -> bool:
@@ -212,6 +216,38 @@ class NodeHistory:
         return self.last is None and not self.pending
 
 
+class RejoinReason(Enum):
+    """Why an instance needs its clone's `rejoin-command`."""
+
+    OUTDATED = "outdated"
+    """It is a former primary, and has failed."""
+    DIVERGED = "diverged"
+    """`rejoin-if` has succeeded."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rejoin:
+    """The runs of a clone's `rejoin-if` and `rejoin-command` on one node."""
+
+    clone: ResourceName
+    node: NodeName
+    reason: RejoinReason | None = None
+    """If set, the instance is held: it does not start until the command succeeds."""
+    cause: str = ""
+    is_stopped: bool = False
+    """The held instance has been down, so the command may have changed its data."""
+    operation: Operation | None = None
+    """The command that is running."""
+    error: str = ""
+    """Why the last command failed."""
+    attempts: int = 0
+    checks: int = 0
+    """The runs of `rejoin-if` since the instance was last healthy."""
+    last_wall: float = 0.0
+    """When the last command began or ended, by the coordinator's clock."""
+    pause: float = 0.0
+
+
 def monitor_key(operation: str, interval: float) -> str:
     """Return the key of a recurring operation: `monitor-10000` (milliseconds)."""
     return f"{operation}-{round(interval * 1000)}"
@@ -236,6 +272,8 @@ class Status:
     killed: Mapping[NodeName, tuple[ResourceName, ...]] = field(default_factory=dict)
     """The primitives that the cluster has ended by force, and that have not since been
     started or found intact (log format 4)."""
+    rejoins: tuple[Rejoin, ...] = ()
+    """Sorted by clone and node (log format 4)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""
@@ -243,6 +281,8 @@ class Status:
 
     def is_scheduled(self, operation: Operation) -> bool:
         """Tell whether the log has accepted an operation, and it has not ended."""
+        if operation.command:
+            return bool(self.rejoin_operation(operation.node, operation.operation_id))
         history = self.of(operation.node, history_name(operation.instance))
         if history is None:
             return False
@@ -257,6 +297,21 @@ class Status:
     def promotion_of(self, clone: ResourceName) -> Promotion | None:
         """Return the last promotion of a clone with one primary, or None."""
         return next((each for each in self.promotions if each.clone == clone), None)
+
+    def rejoin_of(self, clone: ResourceName, node: NodeName) -> Rejoin | None:
+        """Return the record of a clone's rejoin commands on `node`, or None."""
+        return next(
+            (e for e in self.rejoins if (e.clone, e.node) == (clone, node)), None
+        )
+
+    def rejoin_operations(self, node: NodeName) -> list[Operation]:
+        """Return the rejoin commands that are running on `node`."""
+        return [e.operation for e in self.rejoins if e.operation and e.node == node]
+
+    def rejoin_operation(self, node: NodeName, operation_id: str) -> Operation | None:
+        """Return the running rejoin command with this id, or None."""
+        running = self.rejoin_operations(node)
+        return next((e for e in running if e.operation_id == operation_id), None)
 
     def histories_on(self, node: NodeName) -> list[NodeHistory]:
         """Return the operation histories of `node`."""

@@ -100,7 +100,7 @@ class Transition:
     retries: tuple[FailCount, ...] = ()
     """The fail counts whose bans are to be lifted for another attempt."""
     probes: tuple[Operation, ...] = ()
-    """Failed probes and stops to repeat; no action waits for them."""
+    """Repeated probes and stops, and rejoin commands; no action waits for them."""
     rollouts: tuple[Rollout, ...] = ()
     """The rollouts that the actions are based on, to be committed before them."""
     waiting: tuple[NodeName, ...] = ()

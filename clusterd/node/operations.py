@@ -34,6 +34,8 @@ class OperationInbox:
         """The session and boot ID in the state."""
         self._recurring: dict[str, dict[tuple[str, float], Operation]] = {}
         """The monitors passed to the executor, by resource, action and interval."""
+        self._commands: list[Operation] = []
+        """The rejoin commands passed to the executor."""
         self._adopted = False
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
@@ -131,6 +133,7 @@ class OperationInbox:
         reboot, the cluster would not even know what the operation has started.
         """
         found: list[ExecutorCommand] = self._cancel_old_monitors(state)
+        found += self._cancel_dropped_commands(state)
         if not self._adopted:
             self._adopted = True
             self._new = []
@@ -158,7 +161,9 @@ class OperationInbox:
 
     def _remember(self, operation: Operation) -> None:
         name = history_name(operation.instance)
-        if operation.interval:
+        if operation.command:
+            self._commands.append(operation)
+        elif operation.interval:
             self._recurring.setdefault(name, {})[
                 operation.operation, operation.interval
             ] = operation
@@ -182,13 +187,21 @@ class OperationInbox:
             if not state.status.is_scheduled(each)
         ]
 
+    def _cancel_dropped_commands(self, state: Replicated) -> list[ExecutorCommand]:
+        """End the rejoin commands that the state no longer has."""
+        ended = [e for e in self._commands if not state.status.is_scheduled(e)]
+        self._commands = [each for each in self._commands if each not in ended]
+        return [Cancel(operation=each) for each in ended]
+
     def _adopt(
         self, state: Replicated, must_wait: Callable[[Operation], bool] | None
     ) -> Adopt:
         own = state.status.histories_on(self._node)
         pending = [each for h in own for each in h.pending]
         recurring = [each for h in own for each in h.recurring.values()]
-        for each in recurring:
+        commands = state.status.rejoin_operations(self._node)
+        pending += commands
+        for each in (*recurring, *commands):
             self._remember(each)
         self._waiting = [each for each in pending if _needs_lease(state, each)]
         self._needs_lease = bool(self._waiting)
@@ -206,11 +219,12 @@ class OperationInbox:
 
 
 def _scheduled(state: Replicated, node: NodeName) -> dict[str, Operation]:
-    return {
-        each.operation_id: each
+    own = (
+        each
         for history in state.status.histories_on(node)
         for each in (*history.pending, *history.recurring.values())
-    }
+    )
+    return {e.operation_id: e for e in (*own, *state.status.rejoin_operations(node))}
 
 
 def _needs_lease(state: Replicated, operation: Operation) -> bool:

@@ -24,6 +24,7 @@ from clusterd.state.load_balancers.update import update_balancers
 from clusterd.state.operations import intend
 from clusterd.state.pair import set_tiebreaker
 from clusterd.state.promotions import track_promotions
+from clusterd.state.rejoins import track_rejoins
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
@@ -53,7 +54,8 @@ def apply(
     if state.destroyed_by:
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
-    changed = update_balancers(state, track_promotions(changed), proposal.command)
+    changed = track_rejoins(track_promotions(changed))
+    changed = update_balancers(state, changed, proposal.command)
     changed = complete_timing_change(changed, proposal.command)
     changed = update_unloaded(changed, proposal.command)
     if proposal.request:

@@ -75,6 +75,7 @@ ProblemKind = Literal[
     "secret-not-loaded",
     "no-failover",
     "replica-unpromotable",
+    "replica-rejoin",
     "rollout-unfinished",
     "rollout-halted",
     "proxy-outdated",

@@ -128,7 +128,9 @@ def clear_count(state: Replicated, node: NodeName, name: ResourceName) -> Replic
 def end_pauses(state: Replicated) -> Replicated:
     """End all pauses, because the cause of the failures may be gone."""
     counts = tuple(replace(each, pause=0.0) for each in state.status.fail_counts)
-    return replace(state, status=replace(state.status, fail_counts=counts))
+    rejoins = tuple(replace(each, pause=0.0) for each in state.status.rejoins)
+    status = replace(state.status, fail_counts=counts, rejoins=rejoins)
+    return replace(state, status=status)
 
 
 def advance_backoff(state: Replicated, command: Backoff) -> tuple[Replicated, Reply]:

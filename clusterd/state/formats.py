@@ -73,11 +73,8 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         reset = partial(replace, ignores_target=False)
         tops = tuple(map_primitives(each, reset) for each in configuration.resources)
         configuration = replace(configuration, resources=tops)
-    if number < FORMAT_4 and synchronous_clones(configuration):
-        tops = tuple(
-            replace(e, synchronous_replicas=None) if isinstance(e, Clone) else e
-            for e in configuration.resources
-        )
+    if number < FORMAT_4 and any(_clone_settings(configuration)):
+        tops = tuple(map(_without_clone_settings, configuration.resources))
         configuration = replace(configuration, resources=tops)
     if number < FORMAT_4 and configuration.properties.tiebreaker is not None:
         unset = replace(
@@ -139,16 +136,30 @@ def with_declarations(old: Configuration, new: Configuration) -> Configuration:
     )
 
 
-def synchronous_clones(configuration: Configuration) -> list[Clone]:
-    """Return the clones with `synchronous-replicas`, which needs format 4."""
-    clones = (each for each in configuration.resources if isinstance(each, Clone))
-    return [each for each in clones if each.synchronous_replicas]
+def _clone_settings(configuration: Configuration) -> Iterator[str]:
+    """Yield the clones' settings of format 4."""
+    for each in configuration.resources:
+        if isinstance(each, Clone) and each.synchronous_replicas:
+            yield f"`{each.name}`: `synchronous-replicas`"
+        if isinstance(each, Clone) and each.rejoin_command:
+            yield f"`{each.name}`: `rejoin-command`"
+
+
+def _without_clone_settings(top: Resource) -> Resource:
+    if not isinstance(top, Clone):
+        return top
+    return replace(
+        top,
+        synchronous_replicas=None,
+        rejoin_command=None,
+        rejoin_if=None,
+        rejoin_timeout=None,
+    )
 
 
 def format_4_settings(configuration: Configuration) -> Iterator[str]:
     """Yield the settings that are refused before format 4."""
-    for each in synchronous_clones(configuration):
-        yield f"`{each.name}`: `synchronous-replicas`"
+    yield from _clone_settings(configuration)
     if any(each.on_doubt is OnDoubt.START for each in _metas(configuration)):
         yield "`on-doubt: start`"
     if configuration.properties.tiebreaker is not None:

@@ -17,6 +17,7 @@ from clusterd.model.remote_placement import placement_refusal
 from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, monitor_key
+from clusterd.state import rejoins
 from clusterd.state.activity import at_most_once
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
@@ -45,7 +46,10 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
     for each in command.operations:
         is_stale = predates_constraint(state, each, command.planned_at)
         if not is_stale and rejection_reason(state, each) is None:
-            state = _add_pending(state, each)
+            if each.command:
+                state = rejoins.begin(state, each, command.wall)
+            else:
+                state = _add_pending(state, each)
             admitted += 1
     is_void = state.format >= FORMAT_3 and command.operations and not admitted
     decisions = command.decisions or [Decision(text=e) for e in command.summary]
@@ -91,6 +95,8 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
             f"{operation.node} has rejoined the cluster since the operation was"
             f" scheduled (in membership session {operation.session})"
         )
+    if operation.command:
+        return rejoins.rejection_reason(state, operation)
     name = history_name(operation.instance)
     history = state.status.of(operation.node, name)
     if history is not None and _is_already_pending(history, operation):
@@ -106,6 +112,8 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
         return None
     if state.awaits_confirmation:
         return "the restore from a backup is not confirmed"
+    if rejoins.held_record(state, member.name, name):
+        return "its `rejoin-command` has to succeed first"
     top = state.configuration.top_of(name)
     if operation.operation == "promote" and isinstance(top, Clone):
         for node, lack in data_refusals(state, top, [member.name]).items():

@@ -27,6 +27,8 @@ from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import instance_primitives, is_active, is_promoted
 from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.hosts import hosts_of
+from clusterd.state.rejoins import release
 from clusterd.state.replicated import Replicated
 
 _RUNNING_PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
@@ -47,13 +49,18 @@ def accept_outdated(
     state: Replicated, clone: ResourceName, node: NodeName | None
 ) -> Replicated:
     """Let the scheduler promote a former primary, as an operator has requested."""
+    hosts = hosts_of(state, clone) if state.format >= FORMAT_4 else ()
     promotions = tuple(
-        replace(each, outdated=tuple(e for e in each.outdated if e != node))
+        replace(
+            each,
+            outdated=tuple(e for e in each.outdated if e != node),
+            overridden=tuple(e.name for e in hosts if e.name != node),
+        )
         if each.clone == clone
         else each
         for each in state.status.promotions
     )
-    return _with_promotions(state, promotions)
+    return release(_with_promotions(state, promotions), clone, node)
 
 
 def active_instances(state: Replicated, clone: Clone) -> dict[NodeName, _Instance]:
@@ -98,6 +105,7 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
     if not primaries:
         return last and _with_class(state, clone, _with_crash(state, clone, last))
     if last is None or last.node not in primaries:
+        overridden = () if last is None else last.overridden
         last = Promotion(
             clone=clone.name,
             node=primaries[0],
@@ -105,6 +113,7 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
             scores=_higher_scores(state, clone, primaries[0]),
             still_promoted=() if last is None else last.still_promoted,
             ends_by_kill=last is not None and last.ends_by_kill,
+            overridden=tuple(each for each in overridden if each != primaries[0]),
         )
     last = _with_class(state, clone, last)
     if not _is_healthy(primary := instances[last.node]):

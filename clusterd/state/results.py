@@ -10,7 +10,15 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
 from clusterd.model.result import NOTICED, ExitCode, OperationResult, Outcome
-from clusterd.model.status import NodeHistory, Operation, history_key, monitor_key
+from clusterd.model.status import (
+    REJOIN,
+    REJOIN_IF,
+    NodeHistory,
+    Operation,
+    history_key,
+    monitor_key,
+)
+from clusterd.state import rejoins
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
@@ -37,6 +45,9 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
     """Apply results, ignoring those that are not awaited."""
     taken = 0
     for result in command.results:
+        if result.operation in (REJOIN, REJOIN_IF):
+            state = rejoins.finish(state, result)
+            continue
         history = state.status.of(result.node, history_name(result.instance))
         if history is None or not _is_awaited(history, result):
             continue
@@ -58,7 +69,6 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
 
 def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
     """Clear failures, and have inactive resources probed again."""
-    status = state.status
     names: frozenset[ResourceName] | None = None
     if (resource := command.resource) is not None:
         is_configured = state.configuration.top_of(resource) is not None
@@ -68,6 +78,11 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
         name = history_name(instance)
         return command.node in (None, node) and (names is None or name in names)
 
+    for rejoin in state.status.rejoins:
+        parts = map(InstanceName, parts_of(rejoin.clone, state))
+        if any(concerned(rejoin.node, part) for part in parts):
+            state = rejoins.retry_now(state, rejoin.clone, rejoin.node)
+    status = state.status
     counts = tuple(c for c in status.fail_counts if not concerned(c.node, c.instance))
     online = {m.name for m in state.members if m.state is MemberState.ONLINE}
     # A lost node's history is kept: it is the only record of what may run there.
@@ -358,8 +373,12 @@ def _append_result(
 def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     """Return the history after a cleanup; None drops it, which triggers a probe.
 
-    Healthy resources and those with pending operations keep their history.
+    Healthy resources and those with pending operations keep their history. So does an
+    instance that is stopped for a rejoin, whose command a probe would cancel.
     """
+    held = rejoins.held_record(state, history.node, history_name(history.instance))
+    if held and not may_be_active(history):
+        return history
     runs_well = is_active(history) and history.failure is None
     if history.pending or runs_well:
         return replace(history, failure=None, last_failure=None, refused_reload=None)

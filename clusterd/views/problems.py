@@ -65,6 +65,7 @@ from clusterd.views.promotion import (
     unmonitored_problems,
 )
 from clusterd.views.protection import watchdog_problems
+from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 
@@ -85,6 +86,7 @@ def problems(
     resources: list[ResourceDocument],
     known: Sequence[Failure],
     protection: Sequence[ProtectionDocument],
+    now_wall: float,
 ) -> list[ProblemDocument]:
     """Return all problems, errors first. `known` is the result of `failures`.
 
@@ -123,6 +125,7 @@ def problems(
         found.append(
             problem("no-failover", "warning", name, text, each.cause, each.hint)
         )
+    found += rejoin_problems(state, now_wall)
     found += replica_problems(
         state, {e["what"] for e in found if e["kind"] == "no-failover"}
     )
@@ -449,7 +452,12 @@ def _cause(
             if each.presence in (Presence.BLOCKED, Presence.FAILED):
                 failed_on = failed_on or f"it failed on {each.node}"
     failures = describe_failures(_failures_of(resource, failed))
-    recorded = failures or failed_on
+    held = [
+        e.node for e in state.status.rejoins if e.reason and e.clone == resource.name
+    ]
+    recorded = (
+        failures or failed_on or (held and f"{abbreviate(held)} must rejoin") or ""
+    )
     if away := _offline_hosts(resource, state):
         absent = f"{abbreviate(away)} {'is' if len(away) == 1 else 'are'} offline"
         if recorded:

@@ -82,7 +82,7 @@ def _status_document(
     counts = Counter(_instance_nodes(resources))
     failed = failures(replicated, now_wall)
     protection = protection_documents(present, local.timing)
-    found = problems(replicated, local, resources, failed, protection)
+    found = problems(replicated, local, resources, failed, protection, now_wall)
     if not local.removal:
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall

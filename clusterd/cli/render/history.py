@@ -181,6 +181,6 @@ def progress_line(entry: HistoryDocument) -> Line | None:
         return line(Span(" · ", Style.DIM), entry["text"])
     if kind in ("started", "stopped", "promoted", "demoted", "reloaded", "node-online"):
         return line(Span(" ✔ ", Style.GOOD), *_entry_parts(entry))
-    if kind in (*_FAILURE_KINDS, "move-ended", "rollout-halted"):
+    if kind in (*_FAILURE_KINDS, "move-ended", "rollout-halted", "rejoin-failed"):
         return line(Span(" ✖ ", Style.BAD), *_entry_parts(entry))
     return None

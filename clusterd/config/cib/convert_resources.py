@@ -174,6 +174,9 @@ class _ResourceConverter:
                 "promoted-node-max", "master-node-max"
             ),
             synchronous_replicas=values.number("synchronous-replicas") or None,
+            rejoin_command=values.text("rejoin-command"),
+            rejoin_if=values.text("rejoin-if"),
+            rejoin_timeout=values.seconds("rejoin-timeout") or None,
             meta=convert_meta(values),
             params=parts.params,
             rules=parts.rules,

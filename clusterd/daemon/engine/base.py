@@ -241,9 +241,10 @@ class BaseEngine(ABC, Generic[M_co]):
         if not self.machine.facts(steady_time()).lease_valid:
             return "this node has no valid lease"
         # The runner keeps the result of a pending operation until the log has it.
-        for history in self.state().status.histories_on(self.identity.name):
-            for each in history.pending:
-                return f"{each.operation} of {each.instance} is still running"
+        status, node = self.state().status, self.identity.name
+        pending = (e for history in status.histories_on(node) for e in history.pending)
+        for each in (*pending, *status.rejoin_operations(node)):
+            return f"{each.operation} of {each.instance} is still running"
         return ""
 
     def removal(self) -> str:

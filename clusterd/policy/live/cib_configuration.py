@@ -291,6 +291,12 @@ def _promotion(clone: Clone) -> Iterator[Pair]:
         yield "promoted-node-max", str(clone.promoted_maximum_per_node)
     if clone.synchronous_replicas is not None:
         yield "synchronous-replicas", str(clone.synchronous_replicas)
+    if clone.rejoin_command is not None:
+        yield "rejoin-command", clone.rejoin_command
+    if clone.rejoin_if is not None:
+        yield "rejoin-if", clone.rejoin_if
+    if clone.rejoin_timeout is not None:
+        yield "rejoin-timeout", f"{round(clone.rejoin_timeout * 1000)}ms"
 
 
 def _anti_colocated_clones(configuration: Configuration) -> Iterator[ResourceName]:

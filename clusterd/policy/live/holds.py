@@ -26,7 +26,8 @@ class HoldLocation:
     """The location score that represents a ban, pin, shutdown lock or move.
 
     It also keeps a resource off a remote member that no constraint selects, keeps a
-    clone off a node where its stop has failed, or corrects a promotion score.
+    clone off a node where its stop has failed or it has to rejoin, or corrects a
+    promotion score.
     """
 
     id: str
@@ -60,6 +61,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from (each for each in found if each is not None)
     yield from _remote_bans(state)
     yield from _failed_stop_bans(state)
+    yield from _rejoin_bans(state)
     for each in corrections(state):
         yield HoldLocation(
             id=f"promotion-{each.node}-{each.clone}",
@@ -114,6 +116,20 @@ def _failed_stop_bans(state: ClusterState) -> Iterator[HoldLocation]:
                 author="",
                 resource=top.name,
                 node=count.node,
+                score=-INFINITY,
+                is_hold=False,
+            )
+
+
+def _rejoin_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    for each in state.status.rejoins:
+        if each.reason and state.configuration.top_of(each.clone) is not None:
+            yield HoldLocation(
+                id=f"rejoin-{each.node}-{each.clone}",
+                what="its `rejoin-command` has to succeed there first",
+                author="",
+                resource=each.clone,
+                node=each.node,
                 score=-INFINITY,
                 is_hold=False,
             )

@@ -3,9 +3,11 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from clusterd.model.at_most_once import AtMostOnce
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.model.reason import Placement
+from clusterd.model.rejoin import wanted_operations
 from clusterd.model.resource import primitives_of
 from clusterd.model.transition import Transition
 from clusterd.policy.incremental.cache import DecisionCache
@@ -34,6 +36,8 @@ def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
     """Return the same transition as `plan(state)`, reusing `before` where possible."""
     cib = to_cib(state)
     is_alike = before is not None and _same_global_state(before.state, state)
+    # A rejoin falls due without any change, and needs its clone in the decision.
+    is_alike = is_alike and not any(wanted_operations(state, AtMostOnce.of(state)))
     known = before.memory if before is not None and is_alike else None
     found = decide_incrementally(cib, state.now_wall, known)
     kept: tuple[Placement, ...] | None = None

@@ -98,7 +98,7 @@ def _due(context: DecisionContext) -> tuple[list[FailCount], list[FailCount]]:
         elif not is_ready_for_retry(state, count):
             continue
         elif is_missing_software(history.last):
-            probes += [count] if _is_allowed(context, known[0], count.node) else []
+            probes += [count] if is_allowed(context, known[0], count.node) else []
         elif node.avail and any(map(_has_no_node, known)):
             starts.append(count)
     return probes, starts
@@ -110,7 +110,7 @@ def _has_no_node(leaf: Resource) -> bool:
     return is_down and not is_disabled and not leaf.removed
 
 
-def _is_allowed(context: DecisionContext, leaf: Resource, name: NodeName) -> bool:
+def is_allowed(context: DecisionContext, leaf: Resource, name: NodeName) -> bool:
     """Tell whether the location constraints would let the resource run on a node."""
     node = context.world.node(name)
     constraints = context.state.configuration.constraints

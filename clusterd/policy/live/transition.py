@@ -14,6 +14,7 @@ from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.failure_expiry import expired_fail_counts, next_recheck
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.live.placements import place_instances
+from clusterd.policy.live.rejoins import due_rejoins, next_rejoin
 from clusterd.policy.live.retries import due_probes, due_retries
 from clusterd.policy.live.scoping import within_scope
 from clusterd.policy.live.stop_retries import due_stops
@@ -51,7 +52,7 @@ def build_transition(context: DecisionContext) -> Transition:
         summary=summarize(context, action_order, causes),
         recheck_wall=_recheck(context),
         retries=due_retries(context),
-        probes=(*due_probes(context), *due_stops(context)),
+        probes=(*due_probes(context), *due_stops(context), *due_rejoins(context)),
         rollouts=context.state.status.rollouts,
     )
     if scope is None:
@@ -61,7 +62,8 @@ def build_transition(context: DecisionContext) -> Transition:
 
 def _recheck(context: DecisionContext) -> float | None:
     """Return when to plan again; date rules are checked every `recheck-interval`."""
-    known, state = next_recheck(context), context.state
+    times = filter(None, (next_recheck(context), next_rejoin(context)))
+    known, state = min(times, default=None), context.state
     interval = state.configuration.properties.recheck_interval
     if not interval or not context.world.time_dependent:
         return known

@@ -109,7 +109,8 @@ def _dispatched_operation(
     history = state.status.of(member.name, history_name(result.instance))
     if history is None or result.outcome is Outcome.PENDING:
         return None
-    for each in (*history.pending, *history.recurring.values()):
+    rejoins = state.status.rejoin_operations(member.name)
+    for each in (*history.pending, *history.recurring.values(), *rejoins):
         if (each.operation_id, each.session) == (result.operation_id, member.session):
             return each
     # After the stop, a failure here could block the resource's failover elsewhere.

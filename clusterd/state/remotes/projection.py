@@ -58,6 +58,7 @@ def project(state: Replicated, node: NodeName, member_id: int) -> Replicated:
         fail_counts=status.fail_counts_on(node),
         holds=tuple(e for e in status.holds if _concerns(e, node, configuration)),
         attributes=status.attributes_on(node),
+        rejoins=tuple(each for each in status.rejoins if each.node == node),
     )
     view = replace(
         view, members=(*view.members, member), configuration=configuration, status=own
@@ -217,6 +218,7 @@ def _parameters(view: Replicated) -> Iterator[Mapping[str, str]]:
         for primitive in primitives_of(top):
             yield primitive.params
             yield from (each.params for each in primitive.operations)
+    yield from (e.operation.params for e in view.status.rejoins if e.operation)
     for history in view.status.history.values():
         started = () if history.started is None else (history.started,)
         for each in (*started, *history.pending, *history.recurring.values()):

@@ -26,7 +26,7 @@ _TONES = {
         " fencing fenced proxy-outdated",
         "held": "standby maintenance unmanaged drain drained",
         "bad": "failed blocked lost offline unreachable down error removed node-lost"
-        " fencing-failed power-on-failed",
+        " fencing-failed power-on-failed rejoin-failed",
         "ban": "banned",
     }.items()
     for word in words.split()

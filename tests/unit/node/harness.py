@@ -163,6 +163,8 @@ class Computer:
     """Instances outlive SIGKILL."""
     is_holding_back: bool = False
     """Agents take effect, but their results are not delivered."""
+    hanging: set[str] = field(default_factory=set)
+    """The same for these actions only."""
     leases: list[HoldLease] = field(default_factory=list)
     lease_at: dict[str, HoldLease | None] = field(default_factory=dict)
     """The lease that the guard had when each run started."""
@@ -214,6 +216,8 @@ class Computer:
             effect = replace(effect, instance=effect.instance.partition(":")[0])
         if effect.action in self.failing:
             status = 1
+        elif effect.command:
+            pass
         elif effect.action in ("start", "migrate_from"):
             self.active.add(effect.instance)
         elif effect.action in ("stop", "migrate_to"):
@@ -352,7 +356,9 @@ class World:
         boot = f"boot-{computer.boots}-{name}"
         attached = RunnerAttached(boot=boot, finished=finished)
         self._queue.append((name, attached))
-        self._queue.extend((name, each) for each in computer.results.values())
+        hung = {run for each in computer.hanging for run in computer.runs_of(each)}
+        results = computer.results.values()
+        self._queue.extend((name, each) for each in results if each.run not in hung)
         self._drain()
 
     def kill(self, name: NodeName) -> None:
@@ -531,7 +537,10 @@ class World:
                 self._queue.append((name, planned))
             case RunAgent():
                 exited = computer.run(effect, self._wall(name))
-                if not computer.is_holding_back:
+                if (
+                    not computer.is_holding_back
+                    and effect.action not in computer.hanging
+                ):
                     self._queue.append((name, exited))
             case CollectedAgent(run=run):
                 computer.results.pop(run, None)

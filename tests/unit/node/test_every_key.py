@@ -419,6 +419,9 @@ ELSEWHERE = {
     "unit/node/test_synchronous_replicas.py::test_as_many_servers_may_be_missing": """
         clone.synchronous-replicas
     """,
+    "unit/node/test_rejoin.py::test_diverged_replica_is_stopped": """
+        clone.rejoin-command clone.rejoin-if clone.rejoin-timeout
+    """,
     "unit/node/test_virtual_watchdog.py::test_failover_relies": """
         properties.trust-vm-watchdog
     """,

@@ -5,6 +5,7 @@ from enum import Enum
 
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.result import ExitCode
+from clusterd.model.status import REJOIN, REJOIN_IF
 from clusterd.sim.rng import SeededRandom
 
 ADDRESS = "ocf:clusterd:VIP"
@@ -115,6 +116,10 @@ class Agents:
         took = self._rng.between(0.004, 0.06)
         if action in ("start", "stop"):
             took *= self._rng.between(1.0, 5.0)
+        if action in (REJOIN, REJOIN_IF):
+            took = self._rng.between(0.05, 5.0)
+            if self._rng.chance(0.1 if action == REJOIN else 0.5):
+                return Script(effect_at=took / 2, ends_at=took, status=1)
         if behavior is Behavior.SLOW:
             took = self._rng.between(0.3, 0.9) * timeout
         effect_at = took * self._rng.between(0.2, 1.0)

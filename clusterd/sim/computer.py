@@ -254,7 +254,7 @@ class Computer:
             on_failed_stop=self._on_failed_stop,
             log=self.log,
             on_agent=self._on_agent,
-            refuses_promotion=partial(env.refuses_promotion, self.name),
+            refuses=partial(env.refuses, self.name),
             on_survivor=self._on_survivor,
         )
         self.proxy = Proxy(host)

@@ -122,4 +122,4 @@ class Environment:
     """Both as in `scenario`."""
     observer: Observer
     on_answer: Callable[[Respond], None]
-    refuses_promotion: Callable[[NodeName, RunAgent], bool]
+    refuses: Callable[[NodeName, RunAgent], bool]

@@ -36,8 +36,8 @@ class Host:
     """Add a line to the trace."""
     on_agent: Callable[[RunAgent], None] = lambda _: None
     """Called just before an agent of the runner acts, or a monitor looks."""
-    refuses_promotion: Callable[[RunAgent], bool] = lambda _: False
-    """Whether the agent finds that another instance has more data."""
+    refuses: Callable[[RunAgent], bool] = lambda _: False
+    """Whether the agent refuses a start or promotion, because of the data."""
     on_survivor: Callable[[], None] = lambda: None
     """Called when a process outlives the SIGKILL at the end of a lease."""
     unknown: set[int] = field(default_factory=set)

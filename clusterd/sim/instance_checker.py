@@ -11,8 +11,10 @@ from clusterd.executor.effects import RunAgent
 from clusterd.model.exclusive import activating_operation
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import primitives_of
+from clusterd.model.status import REJOIN
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.ground_truth import GroundTruth
+from clusterd.sim.promotable_clone import DB
 from clusterd.state.command import CleanUp, Command, Release, RemoveMember, Restart
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.replicated import Replicated
@@ -52,6 +54,9 @@ class InstanceChecker:
 
     def acting(self, node: NodeName, request: RunAgent) -> None:
         """Check an agent that is about to act or look. Raises InvariantError."""
+        if request.action == REJOIN and self._truth.is_active(DB, node):
+            text = f"the rejoin command changes the data of {DB}, which runs on {node}"
+            raise InvariantError("rejoins-while-stopped", text)
         place = (node, history_name(request.instance))
         running = self._instances.get(place)
         if running is None or not self._is_running(running):

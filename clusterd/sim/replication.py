@@ -8,7 +8,9 @@ from collections.abc import Mapping
 
 from clusterd.executor.effects import RunAgent
 from clusterd.model.attribute import AttributeChange, AttributeKind
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.rejoin import rejoining_clones
+from clusterd.model.status import REJOIN
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.ground_truth import GroundTruth, promoted_role
@@ -37,6 +39,7 @@ class Replication:
         self._commits: dict[NodeName, int] = {}
         self._acknowledged = 0
         self._top_score = 0
+        self._repaired: set[NodeName] = set()
         self.lagging: set[NodeName] = set()
         """The replicas that receive nothing."""
 
@@ -50,7 +53,25 @@ class Replication:
         if state.index > self._state.index:
             self._state = state
 
-    def refuses_promotion(self, node: NodeName, request: RunAgent) -> bool:
+    def refuses(self, node: NodeName, request: RunAgent) -> bool:
+        """Tell whether a start, promotion or rejoin command fails.
+
+        In a clone with a `rejoin-command`, a former primary starts only after that.
+        """
+        if request.action == "promote":
+            self._repaired.discard(node)
+            return self._is_behind(node, request)
+        if request.action == REJOIN:
+            self._repaired.add(node)
+        last = self._state.status.promotion_of(DBS)
+        return (
+            history_name(request.instance) == DB
+            and bool(rejoining_clones(self._state.configuration))
+            and last is not None
+            and node in set(last.outdated) - self._repaired
+        )
+
+    def _is_behind(self, node: NodeName, request: RunAgent) -> bool:
         """Compare the instances that the notification lists as active."""
         active = map(NodeName, request.environment.get(_ACTIVE, "").split())
         best = max((node, *active), key=lambda each: self._commits.get(each, 0))

@@ -339,7 +339,7 @@ class Run:
             is_virtual=scenario.is_virtual,
             observer=self._checkers,
             on_answer=self._workload.answered,
-            refuses_promotion=self._replication.refuses_promotion,
+            refuses=self._replication.refuses,
         )
         self._machines_made += 1
         computer = Computer(
@@ -437,6 +437,7 @@ def _describe(scenario: Scenario) -> str:
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
         f"{', synchronous replication' * scenario.is_synchronous}"
+        f"{', rejoin commands' * scenario.rejoins}"
         f"{', a load balancer' if scenario.has_balancer else ''}"
         f"{f', a {storage.value} tie-breaker' if storage else ''}"
         f"{', on-doubt: start' * scenario.chooses_availability}"

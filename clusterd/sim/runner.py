@@ -14,6 +14,7 @@ from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached
 from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
+from clusterd.model.status import REJOIN
 from clusterd.node.inputs import Input
 from clusterd.sim.agents import Kind
 from clusterd.sim.freezer import Freezer
@@ -191,12 +192,14 @@ class Runner:
                 return 0 if self.guard.hold(name, _session(request)) else 1
             if request.action == "stop":
                 return 0 if self.guard.release(name) else 1
+        if request.action in ("start", REJOIN) and host.refuses(request):
+            return 1
         if request.action == "start":
             host.truth.appear(name, host.node)
         elif request.action == "stop":
             host.truth.vanish(name, host.node)
         elif request.action == "promote":
-            if not host.is_active(name) or host.refuses_promotion(request):
+            if not host.is_active(name) or host.refuses(request):
                 return 1
             host.truth.appear(promoted_role(name), host.node)
         elif request.action == "demote":

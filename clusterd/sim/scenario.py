@@ -196,6 +196,8 @@ class Scenario:
     """Whether there is a promotable clone."""
     is_synchronous: bool = False
     """Whether that clone has commits to lose, and `synchronous-replicas`."""
+    rejoins: bool = False
+    """Whether that clone has `rejoin-command` and `rejoin-if`."""
     has_balancer: bool = False
     """Whether there is a declared load balancer, until an operator deletes it."""
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
@@ -419,9 +421,10 @@ def configuration(
         if rng.chance(0.5):
             constraints.append(_colocation(then, first, INFINITY))
     if scenario.has_database:
-        resources.append(
-            draw_database(rng, pace, is_synchronous=scenario.is_synchronous)
-        )
+        database = draw_database(rng, pace, is_synchronous=scenario.is_synchronous)
+        if scenario.rejoins:
+            database = replace(database, rejoin_command="repair", rejoin_if="check")
+        resources.append(database)
         constraints.extend(promotion_preferences(scenario.members, rng))
         if rng.chance(0.5):
             constraints.extend(with_promoted(scenario.apps[0]))

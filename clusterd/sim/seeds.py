@@ -59,6 +59,7 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
         scenario,
         focus=focus,
         is_synchronous=is_plain and is_synchronous,
+        rejoins=is_real and is_plain and SeededRandom(seed, "rejoin").chance(0.5),
         has_attribute_stream=is_drawn or product.needs_attribute_stream,
         has_combinations=scenario.has_combinations and is_real and focus is None,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),

@@ -35,7 +35,7 @@ def result_of(
     return replace(
         result_without_exit(operation, node, found.outcome, reason, exited.wall),
         code=found.code,
-        output="" if is_expected else _output_tail(exited),
+        output="" if is_expected and not operation.command else _output_tail(exited),
         duration=exited.duration,
         evidence=exited.evidence,
         evidence_detail=exited.evidence_detail,

@@ -26,6 +26,7 @@ from clusterd.model.status import REJOIN, REJOIN_IF, NodeHistory, Rejoin
 DEFAULT_TIMEOUT = 3600.0
 CHECK_TIMEOUT = 60.0
 FIRST_PAUSE, MAX_PAUSE = 10.0, 300.0
+LINE_MAX = 400
 STREAK_ENDS_AFTER = 3600.0
 """Seconds without a run of either command after which attempts count from one again."""
 
@@ -129,11 +130,16 @@ def is_negative_answer(result: OperationResult) -> bool:
     return is_plain and result.code is ExitCode.GENERIC_ERROR
 
 
+def last_line(result: OperationResult) -> str:
+    """Return the last line that a command has printed."""
+    line = result.output.strip().rpartition("\n")[2]
+    return "".join(filter(str.isprintable, line)).strip()[:LINE_MAX]
+
+
 def describe_failure(result: OperationResult) -> str:
     """Return the reason for a failure, and the last line that was printed."""
-    line = result.output.strip().rpartition("\n")[2]
-    texts = (result.reason, "".join(filter(str.isprintable, line)).strip()[-300:])
-    return ": ".join(dict.fromkeys(filter(None, texts))) or f"exit {result.code.value}"
+    texts = dict.fromkeys(filter(None, (result.reason, last_line(result))))
+    return ": ".join(texts) or f"exit {result.code.value}"
 
 
 def _may_have_diverged(

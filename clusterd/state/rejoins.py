@@ -17,6 +17,7 @@ from clusterd.model.rejoin import (
     healthy_primary,
     is_down,
     is_negative_answer,
+    last_line,
     next_operation,
     pause_after,
     rejoining_clones,
@@ -108,7 +109,7 @@ def finish(state: Replicated, result: OperationResult) -> Replicated:
         held = replace(record, reason=RejoinReason.DIVERGED, cause=cause)
         return _store(state, replace(held, checks=0, pause=0.0))
     text = f"`rejoin-command` of {clone.name} succeeded on {record.node}"
-    state = _log(state, record, "rejoined", text, "")
+    state = _log(state, record, "rejoined", text, last_line(result))
     state = _without_override(_probe_again(state, clone.child.name, record), record)
     return _store(state, replace(record, reason=None, cause="", is_stopped=False))
 

@@ -21,7 +21,6 @@ _CONSEQUENCES = frozenset(
         *("reloaded", "rollout-halted", "rejected"),
         *("node-released", "node-cleared", "node-online", "runner-anew", "move-ended"),
         *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
-        *("rejoin", "rejoined"),
     }
 )
 _SUCCESS_KINDS = frozenset({"started", "stopped", "promoted", "demoted", "reloaded"})

@@ -19,6 +19,10 @@ clones:
     promotable: true
     notify: true  # Without it, every action of the agent fails.
     synchronous-replicas: 1  # As in `synchronous_standby_names = 'ANY 1 (*)'`.
+    # rejoin.py makes a former primary or a diverged replica follow the primary again.
+    rejoin-if: /usr/local/sbin/postgresql-rejoin check
+    rejoin-command: /usr/local/sbin/postgresql-rejoin repair
+    rejoin-timeout: 1h  # Longer than a copy of the whole database takes.
 
 constraints:
   colocation:

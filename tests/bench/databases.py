@@ -7,9 +7,12 @@ import tempfile
 from pathlib import Path
 
 from scripts.lab.host import LabError
+from tests.lab.databases.faults import FAULTS, POSTGRESQL_FAULTS
 from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import MANAGERS
-from tests.lab.databases.site import FAULTS, running_site
+from tests.lab.databases.site import running_site
+
+ALL_FAULTS = FAULTS | POSTGRESQL_FAULTS
 
 
 def main(arguments: list[str]) -> None:
@@ -17,12 +20,23 @@ def main(arguments: list[str]) -> None:
     parser = argparse.ArgumentParser("scripts/bench databases", description=__doc__)
     parser.add_argument("-n", type=int, default=3, help="runs of each fault")
     parser.add_argument("--only", nargs="+", choices=KINDS, default=list(KINDS))
-    parser.add_argument("--faults", nargs="+", choices=FAULTS, default=list(FAULTS))
+    parser.add_argument(
+        "--faults", nargs="+", choices=ALL_FAULTS, default=list(ALL_FAULTS)
+    )
     parser.add_argument("--managers", nargs="+", choices=MANAGERS, default=["clusterd"])
     options = parser.parse_args(arguments)
     for kind in options.only:
         for manager in options.managers:
-            left = [each for each in options.faults for _ in range(options.n)]
+            # Patroni is compared with `pgsqlms`, in further scenarios.
+            known = (
+                ALL_FAULTS
+                if kind == "pgsqlms"
+                else ()
+                if manager == "patroni"
+                else FAULTS
+            )
+            faults = (each for each in options.faults if each in known)
+            left = [each for each in faults for _ in range(options.n)]
             while left:
                 _run(kind, manager, left)
 
@@ -35,7 +49,7 @@ def _run(kind: str, manager: str, left: list[str]) -> None:
         while left:
             fault = left.pop(0)
             try:
-                FAULTS[fault](site)
+                ALL_FAULTS[fault](site)
                 site.repair()
                 outage, lost, manual = site.result()
             except (LabError, AssertionError) as error:

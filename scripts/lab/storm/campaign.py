@@ -88,7 +88,6 @@ class Campaign:
         self._writes = 0
         self._fenced = 0
         self._rows = 0
-        self._rebuilt = 0
 
     def run(self) -> int:
         """Run the rounds, print a summary, and return the exit status."""
@@ -105,7 +104,7 @@ class Campaign:
             f"{self._writes} acknowledged writes, {self._fenced} nodes fenced"
         )
         if self._options.has_postgres:
-            _say(f"{self._rows} acknowledged rows, {self._rebuilt} servers rebuilt")
+            _say(f"{self._rows} acknowledged rows")
         for failure in self._failures:
             _say(f"\n{failure}")
         return status or int(bool(self._failures))
@@ -137,7 +136,6 @@ class Campaign:
                 while self._pending and self._run_round(runner, self._pending[0]):
                     pass
                 self._rows += len(site.postgres.acknowledged) if site.postgres else 0
-                self._rebuilt += site.rebuilt
         except _ERRORS as error:
             self._failures.append(f"no cluster: {error}\n  logs: {directory}")
         finally:

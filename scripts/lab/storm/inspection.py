@@ -49,7 +49,7 @@ def inspect(
         if is_managed:
             found += checks.check_resources(expected, views, site.impaired)
             found = found or _check_services(site, state, expected, views)
-            found += _check_postgres(site, state, absent, has_faults=has_faults)
+            found += _check_postgres(site, state, absent)
             _watch_outage(site, found, healthy)
         if found or has_faults:
             return found
@@ -91,16 +91,11 @@ def _watch_outage(site: Site, found: list[str], healthy: Views) -> None:
         raise ViolationError(*unreported)
 
 
-def _check_postgres(
-    site: Site, state: Tree, absent: Collection[str], *, has_faults: bool
-) -> list[str]:
-    """Check the roles and the rows, and rebuild a server that has diverged."""
+def _check_postgres(site: Site, state: Tree, absent: Collection[str]) -> list[str]:
+    """Check the roles and the rows."""
     if (database := site.postgres) is None:
         return []
     allowed = checks.allowed_hosts(state, postgres.CLONE)
-    # A server's time to follow by itself begins when the faults end.
-    for node in database.diverged(() if has_faults else allowed):
-        site.rebuild_postgres(node)
     if len(allowed - site.impaired) < 2:
         return []  # A commit needs a replica.
     found = postgres.check_roles(database.roles(absent), allowed, site.impaired)

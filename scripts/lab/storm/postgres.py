@@ -6,6 +6,7 @@ The roles and rows are read from the servers, in their own protocol.
 import contextlib
 import itertools
 import re
+import shutil
 import socket
 import struct
 import tempfile
@@ -27,9 +28,7 @@ from scripts.lab.waiting import wait_until
 CLONE, SERVER = "pg", "postgres"
 ADDRESS = f"{NETWORK}.60"
 PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
-REBUILD_AFTER = 12.0
-"""Seconds that a server gets to follow a new primary by itself."""
-_BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
+_BIN, _DATA, _CONFIG = "/usr/lib/postgresql/15/bin", "/srv/pg/data", "/etc/storm-pg"
 _EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
 _SLOW_LINK = "tcp sport 5432 limit rate over 20 kbytes/second"
 _MEGABYTE_OF_WAL = "SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20))"
@@ -37,57 +36,56 @@ _SMALL_RECORDS = (
     "SELECT count(pg_logical_emit_message(false, '', 'x'))"
     " FROM generate_series(1, 20000)"
 )
-"""A replica that has the first part of a large record cannot follow a new primary; see
-docs/howto/run-postgresql.md."""
 _BACKLOG_MEGABYTES = 8
 """Minutes of work for the slow link, and less than `wal_keep_size`."""
 _PAUSE, _TIMEOUT = 0.1, 1.0
 _AS_POSTGRES = "cd /; runuser -u postgres --"
 _FIRST_PRIMARY = f"""
-{_AS_POSTGRES} {_BIN}/initdb --no-sync --auth=trust --wal-segsize=1 {_DATA}
-cat >>{_DATA}/postgresql.conf <<END
+{_AS_POSTGRES} {_BIN}/initdb --no-sync --wal-segsize=1 {_DATA}
+echo 'CREATE TABLE t (n int)' |
+  ({_AS_POSTGRES} {_BIN}/postgres --single -D {_CONFIG} -c synchronous_commit=local)
+"""
+_SETTINGS = f"""
+ln -s /lab/pg/$(hostname) /srv/pg
+chown postgres /srv/pg/
+mkdir {_CONFIG}
+cat >{_CONFIG}/postgresql.conf <<END
+data_directory = '{_DATA}'
 listen_addresses = '*'
 shared_buffers = 8MB
 wal_keep_size = 32MB
+wal_log_hints = on
 synchronous_standby_names = 'ANY 1 (*)'
 wal_retrieve_retry_interval = 1s
-include '/etc/storm-pg.conf'
+primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
+connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'
 END
-cat >{_DATA}/pg_hba.conf <<END
+cat >{_CONFIG}/pg_hba.conf <<END
 local all all trust
 host all all all trust
 host replication all samehost reject
 host replication all all trust
 END
-echo 'CREATE TABLE t (n int)' |
-  ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA} -c synchronous_commit=local)
+touch {_CONFIG}/pg_ident.conf
 """
-_OWN_SETTINGS = f"""
-ln -s /lab/pg/$(hostname) /srv/pg
-chown postgres /srv/pg/
-echo "primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
-connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'" \
->/etc/storm-pg.conf
-"""
-_CONTROL = f"{_AS_POSTGRES} {_BIN}/pg_ctl -D {_DATA} -l /srv/pg/log"
-COPY = f"""
-rm -rf {_DATA}
+_CONTROL = f"{_AS_POSTGRES} {_BIN}/pg_ctl -D {_CONFIG} -l /srv/pg/log"
+_COPY = f"""
 {_AS_POSTGRES} {_BIN}/pg_basebackup -c fast -h SOURCE -D {_DATA}
 {_AS_POSTGRES} touch {_DATA}/standby.signal
 """
-"""Replaces the data of a stopped server with that of SOURCE."""
 _ROLE = f"""
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN '{PRIMARY}' ELSE coalesce(
   (SELECT status FROM pg_stat_wal_receiver WHERE status = '{REPLICA}'), '{DETACHED}'
 ) END
 """  # noqa: S608
-_FOLLOWING = (
-    "SELECT application_name FROM pg_stat_replication WHERE state = 'streaming'"
-)
 
 
 def add_agent(image: Path) -> None:
     """Unpack the agent into the hosts' image; its package would install Pacemaker."""
+    (image / "usr/local/sbin").mkdir(parents=True, exist_ok=True)
+    shutil.copy(
+        _EXAMPLE.with_name("rejoin.py"), image / "usr/local/sbin/postgresql-rejoin"
+    )
     with tempfile.TemporaryDirectory() as directory:
         download = (
             'cd "$0" && apt-get download resource-agents-paf && dpkg -x *.deb "$1"'
@@ -103,7 +101,7 @@ def add_to(config: Tree) -> None:
     ]
     config["resources"][SERVER] = {
         "agent": "ocf:heartbeat:pgsqlms",
-        "params": {"bindir": _BIN, "pgdata": _DATA},
+        "params": {"bindir": _BIN, "pgdata": _CONFIG, "datadir": _DATA},
         "operations": {"monitor": monitors},
     }
     config["resources"]["pg-ip"] = {
@@ -158,8 +156,6 @@ class Postgres:
         self._hosts = {e.name: e for e in rack.hosts if e.name in VOTERS}
         self.acknowledged: list[str] = []
         self._written_at = 0.0
-        self._followed: dict[str, tuple[str, float]] = {}
-        """The primary's timeline when each server last had a role, and the time."""
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._write, daemon=True)
 
@@ -174,10 +170,10 @@ class Postgres:
         """Create the servers, leave them stopped, and start the client."""
         first, *others = self._hosts.values()
         for each in self._hosts.values():
-            each.run("sh", "-ec", _OWN_SETTINGS)
+            each.run("sh", "-ec", _SETTINGS)
         first.run("sh", "-ec", f"{_FIRST_PRIMARY}\n{_CONTROL} start")
         for each in others:
-            each.run("sh", "-ec", COPY.replace("SOURCE", first.address))
+            each.run("sh", "-ec", _COPY.replace("SOURCE", first.address))
         first.run("sh", "-ec", f"{_CONTROL} stop")
         self._thread.start()
 
@@ -236,35 +232,6 @@ class Postgres:
         # By way of the switch, because the host may be fenced meanwhile.
         disk = f"/proc/{self._rack.switch_pid}/root{self._rack.shared}/pg/{name}"
         return Path(disk, "ballast").unlink
-
-    def diverged(self, allowed: Collection[str]) -> list[str]:
-        """Return the servers that do not follow, and have missed a promotion.
-
-        With this agent, only they may need an operator.
-        """
-        roles, now = self.roles(), time.monotonic()
-        try:
-            position = "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"
-            (timeline,) = self._query(ADDRESS, position)
-            # A diverged server calls itself streaming during each failed attempt.
-            following = self._query(ADDRESS, _FOLLOWING)
-        except OSError:
-            return []
-        found = []
-        for name in self._hosts:
-            last, since = self._followed.get(name, (timeline, now))
-            if roles.get(name) == PRIMARY or name in following:
-                self._followed[name] = (timeline, now)
-            elif name not in allowed or last == timeline:
-                self._followed[name] = (last, now)
-            elif now > since + REBUILD_AFTER:
-                self._followed[name] = (timeline, now)
-                found.append(name)
-        return found
-
-    def note_rebuild(self, name: str) -> None:
-        """Record that a server has the primary's data, and so has not diverged."""
-        self._followed.pop(name, None)
 
     def _write(self) -> None:
         for number in itertools.count(1):

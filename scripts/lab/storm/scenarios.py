@@ -174,8 +174,8 @@ def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
     site.hosts[plan.node].power_on()  # It may have been fenced.
     site.hosts[plan.node].await_boot()
     site.impaired.clear()
-    site.rebuild_postgres(plan.node)
-    runner.await_recovery("after the rebuild")
+    site.ctl(f"cleanup {postgres.CLONE} --yes --no-wait")  # Retry the rejoin at once.
+    runner.await_recovery("after the rejoin")
     _apply(runner, plan, former)
 
 

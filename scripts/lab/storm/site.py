@@ -52,7 +52,6 @@ class Site:
         self.observer = observer
         self.hosts = {each.name: each for each in rack.hosts}
         self.postgres: postgres.Postgres | None = None
-        self.rebuilt = 0
         self.outage = OutageWatch()
         self.fenced: list[str] = []
         self.impaired: set[str] = set()
@@ -166,19 +165,6 @@ class Site:
             "attributes": attributes,
             "timing": status["timing"],
         }
-
-    def rebuild_postgres(self, node: str) -> None:
-        """Bring back a server as the how-to describes."""
-        self.ctl(f"resource ban {postgres.CLONE} {node} --yes --no-wait")
-        # A stop that keeps failing is repeated, so the cluster may never be idle.
-        self.ctl("wait --timeout=30s", may_fail=True)
-        script = postgres.COPY.replace("SOURCE", postgres.ADDRESS)
-        self.hosts[node].run("sh", "-ec", script)
-        self.ctl(f"cleanup {postgres.CLONE} --yes --wait", may_fail=True)
-        self.ctl(f"resource unban {postgres.CLONE} {node} --yes --no-wait")
-        assert self.postgres is not None
-        self.postgres.note_rebuild(node)
-        self.rebuilt += 1
 
     def switch_power(self, _feed: str, action: str, node: str) -> int:
         """Execute a request of the fence agent."""

@@ -53,7 +53,8 @@ def _configuration(agent, params, monitors=(), **clone):
     if monitors:
         found["resources"]["server"]["operations"] = {"monitor": monitors}
     del found["resources"]["postgres"]
-    found["clones"]["db"] |= {"resource": "server", **clone}
+    kept = {k: v for k, v in found["clones"]["db"].items() if "rejoin" not in k}
+    found["clones"]["db"] = kept | {"resource": "server", **clone}
     return found
 
 
@@ -84,7 +85,8 @@ _PG = {
 }
 _ASYNCHRONOUS = f"sed -i /synchronous_standby/d {_PG_CONFIG}/conf.d/cluster.conf"
 _PAF = {"packages": ("postgresql", "resource-agents-paf"), **_PG}
-_INSTALL_PAF = scripts(section(PAGE, "Install it"))
+COPY_EXAMPLE = f"cp {EXAMPLE} {EXAMPLE.with_name('rejoin.py')} ."
+_INSTALL_PAF = [(ALL, COPY_EXAMPLE), *scripts(section(PAGE, "Install it"))]
 _PGSQL = {
     "pgctl": "/usr/lib/postgresql/15/bin/pg_ctl",
     "pgdata": _PG_DATA,

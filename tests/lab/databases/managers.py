@@ -1,4 +1,4 @@
-"""Run a database under clusterd, or under Debian's Pacemaker, with default timing."""
+"""Run a database under clusterd or one of its peers, with default timing."""
 
 import json
 import shlex
@@ -9,6 +9,7 @@ import yaml
 from clusterd.agents.metadata import parse_metadata
 from clusterd.model.agent import AgentName
 from scripts.lab.topology import VIP
+from tests.lab.databases.patroni import Patroni
 from tests.lab.howto.debian_cluster import COROSYNC_UP, corosync_setup, form_cluster
 from tests.lab.howto.page import shell
 
@@ -26,6 +27,9 @@ END
 class Clusterd:
     packages = ()
 
+    def adapt(self, kind):
+        return kind
+
     def start(self, hosts, configuration):
         form_cluster(hosts)
         text = shlex.quote(yaml.safe_dump(configuration))
@@ -35,6 +39,12 @@ class Clusterd:
     def move(self, host, resource):
         # With `pgsql`, the former primary then fails to start, and so does the command.
         shell(host, f"clusterctl move {resource} --wait || true")
+
+    def standby(self, host):
+        shell(host, f"clusterctl standby {host.name} --yes --wait")
+
+    def online(self, host):
+        shell(host, f"clusterctl online {host.name} --yes --no-wait")
 
     def rebuild(self, host, script):
         ban = f"clusterctl resource {{}} db {host.name} --wait || true"
@@ -67,6 +77,9 @@ class Pacemaker:
 
     packages = ("pacemaker", "pacemaker-cli-utils")
 
+    def adapt(self, kind):
+        return kind
+
     def start(self, hosts, configuration):
         hosts.on_all(
             "systemctl disable --now clusterd clusterd-drain\n"
@@ -89,6 +102,12 @@ class Pacemaker:
             f"crm_resource --move {which}; crm_resource --wait\n"
             f"crm_resource --clear --resource {resource}",
         )
+
+    def standby(self, host):
+        shell(host, "crm_standby --update on; crm_resource --wait")
+
+    def online(self, host):
+        shell(host, "crm_standby --update off")
 
     def rebuild(self, host, script):
         where = f"--resource db --node {host.name}"
@@ -168,4 +187,4 @@ def _primitive(host, parent, name, agent, params, intervals):
         SubElement(operations, "op", values, id=f"{name}-{number}", name=each.name)
 
 
-MANAGERS = {"clusterd": Clusterd, "pacemaker": Pacemaker}
+MANAGERS = {"clusterd": Clusterd, "pacemaker": Pacemaker, "patroni": Patroni}

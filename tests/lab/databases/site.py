@@ -1,4 +1,4 @@
-"""Three hosts with a database and a writing client, and the faults to measure.
+"""Three hosts with a database and a writing client.
 
 What the client saw, and which server follows which, is found without the manager.
 """
@@ -21,8 +21,15 @@ from tests.lab.howto.page import TIMEOUT, shell
 WRITER = Path(__file__).with_name("writer.py")
 WRITES = 40
 """Acknowledgements in a row after which the database counts as serving."""
-REJOIN_SECONDS = 45.0
+REJOIN_SECONDS = 90.0
 """How long a server gets to follow the primary by itself, before it is rebuilt."""
+OPERATOR_SECONDS = 400.0
+"""How long an outage lasts before an operator ends it; above Patroni's 300 s."""
+_OWN_DISK = """
+cp -a /var/lib/postgresql/15/. /lab/pg/$(hostname)
+rm -r /var/lib/postgresql/15
+ln -s /lab/pg/$(hostname) /var/lib/postgresql/15
+"""
 
 
 class Result(NamedTuple):
@@ -31,7 +38,7 @@ class Result(NamedTuple):
     lost: int
     """Acknowledged writes that the database no longer has."""
     manual: int
-    """Servers that an operator had to rebuild or unlock."""
+    """Servers that an operator had to rebuild, unlock or revive."""
 
 
 class Site:
@@ -69,6 +76,17 @@ class Site:
     def await_service(self):
         since = time.monotonic()
         self._wait("acknowledged writes", lambda: len(self._writes(since)) >= WRITES)
+
+    def await_service_or(self, remedy):
+        """Wait for the manager to end an outage, and else do that as an operator."""
+        since = time.monotonic()
+        while len(self._writes(since)) < WRITES:
+            if time.monotonic() > since + OPERATOR_SECONDS:
+                remedy()
+                self._manual += 1
+                break
+            time.sleep(1.0)
+        self.await_service()
 
     def await_whole(self):
         """Wait until both replicas follow the primary, and it could fail over."""
@@ -177,71 +195,23 @@ class Site:
             raise
 
 
-def move(site):
-    """Let the manager choose the target: `pgsql` allows only one of the replicas."""
-    primary = site.primary()
-    site.manager.move(primary, site.kind.moves)
-    site.await_service()
-    assert site.primary() not in (primary, None)
-
-
-def reboot(site):
-    primary = site.primary()
-    boots = len(primary.resets)
-    with contextlib.suppress(LabError):  # The reboot may end the command.
-        primary.run("systemctl", "reboot")
-    wait_until(
-        "the reboot",
-        lambda: len(primary.resets) > boots,
-        timeout=TIMEOUT,
-        error=LabError,
-    )
-    primary.await_boot()
-    site.await_service()
-
-
-def power_cut(site):
-    primary = site.primary()
-    primary.power_off()
-    site.await_service()
-    site.boot(primary)
-
-
-def isolation(site):
-    primary = site.primary()
-    primary.cut_off()
-    site.await_service()
-    primary.reconnect()
-
-
-def process_killed(site):
-    site.primary().run("pkill", "-KILL", "-x", site.kind.process)
-    site.await_service()
-
-
-def primary_then_site(site):
-    """Cut the primary's power, and that of the rest once its successor has writes."""
-    primary = site.primary()
-    primary.power_off()
-    site.await_service()
-    successor = site.primary()
-    for host in site.others(primary):
-        host.power_off()
-    site.boot(*site.hosts.rack.hosts)
-    site.unlock(successor)
-    site.await_service()
-
-
-FAULTS = {
-    each.__name__.replace("_", "-"): each
-    for each in (move, reboot, power_cut, isolation, process_killed, primary_then_site)
-}
-
-
 @contextlib.contextmanager
 def empty_site(directory, kind, manager):
     """Boot the hosts; nothing is set up yet."""
-    with debian_hosts(directory, [*kind.packages, *manager.packages]) as hosts:
+    packages = [*kind.packages, *manager.packages]
+    is_postgresql = kind.protocol == "postgresql"
+
+    def add_disks(rack):
+        """Give PostgreSQL a file system of its own, which a fault can fill."""
+        for host in rack.hosts if is_postgresql else ():
+            (disk := rack.shared / "pg" / host.name).mkdir(parents=True)
+            call(
+                *rack.on_switch, "mount", "-t", "tmpfs", "-o", "size=1500m", "pg", disk
+            )
+
+    with debian_hosts(directory, packages, prepare=add_disks) as hosts:
+        if is_postgresql:
+            hosts.on_all(_OWN_DISK)
         names = "".join(f"{each.address} {each.name}\n" for each in hosts.rack.hosts)
         hosts.on_all(f"echo '127.0.0.1 localhost\n{names}' >/etc/hosts")
         with contextlib.closing(Site(hosts, kind, manager)) as site:
@@ -251,6 +221,7 @@ def empty_site(directory, kind, manager):
 @contextlib.contextmanager
 def running_site(directory, kind, manager):
     """Provide a database that replicates, and to which the client writes."""
+    kind = manager.adapt(kind)
     with empty_site(directory, kind, manager) as site:
         for names, script in kind.setup:
             site.hosts.on_all(script, names)

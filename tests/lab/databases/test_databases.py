@@ -7,8 +7,8 @@ import time
 import pytest
 
 from scripts.lab.waiting import wait_until
-from tests.lab.databases import site as faults
-from tests.lab.databases.kinds import ALLOW_WRITER, EXAMPLE, KINDS, PAGE
+from tests.lab.databases import faults
+from tests.lab.databases.kinds import ALLOW_WRITER, COPY_EXAMPLE, KINDS, PAGE
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import empty_site, running_site
 from tests.lab.howto.debian_cluster import form_cluster
@@ -20,15 +20,10 @@ pytestmark = [
     pytest.mark.usefixtures("systemd"),
 ]
 
+UPDATE_THRESHOLD = (
+    "clusterctl resource update postgres --yes --meta migration-threshold="
+)
 IS_FROZEN = "grep -q clusterd-frozen /proc/$(pgrep -ox postgres)/cgroup"
-SLOW_LINK = """
-table inet slow {
-    chain input {
-        type filter hook input priority 0;
-        tcp sport 5432 limit rate over 20 kbytes/second drop
-    }
-}
-"""
 
 
 def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
@@ -55,28 +50,34 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             assert re.search(r"promote of \S+ failed on n3", history), history
             site.boot(n2)
 
-        def rejoined():
+        def space_freed():
+            hosts.on_all(f"rm -f {faults.BALLAST}")
+            shell(n1, f"{UPDATE_THRESHOLD}; clusterctl cleanup db")
             site.await_whole()
-            crash_a_primary_that_must_leave(site)
+
+        def restarted():
+            site.await_whole()
             assert site.result().lost == 0
 
         def site_fails():
             former = site.primary()
             faults.primary_then_site(site)
             assert site.primary() is not former
-            assert site.result().lost == 0
-            # Until then its stop is retried, and each failure fails a `--wait`.
-            site.manager.rebuild(former, site.kind.rebuild)
             site.await_whole()
+            assert site.result().lost == 0
 
         hooks = {
-            "copy-example": lambda: shell(hosts.hosts["n1"], f"cp {EXAMPLE} ."),
+            "copy-example": lambda: hosts.on_all(COPY_EXAMPLE),
             "replicates": site.start_writing,
             "moved": moved,
-            "replica-lags": lambda: fall_behind(site, n3),
+            "replica-lags": lambda: faults.fall_behind(site, n3),
             "primary-fails": lambda: fail_beside_a_lagging_replica(site, n2, n3),
             "replica-returns": replica_returns,
-            "rejoined": rejoined,
+            "rejoined": site.await_whole,
+            "rebuilt": site.await_whole,
+            "disk-full": lambda: crash_a_primary_with_a_full_disk(site),
+            "space-freed": space_freed,
+            "restarted": restarted,
             "site-fails": site_fails,
         }
         follow(section(PAGE), hosts.hosts, hooks)
@@ -98,8 +99,7 @@ def lose_quorum(site):
     primary = site.primary()
     early, late = site.others(primary)
     hosts = (primary, early, late)
-    update = "clusterctl resource update postgres --yes --meta migration-threshold="
-    shell(primary, f"{update}1")
+    shell(primary, f"{UPDATE_THRESHOLD}1")
     for host in hosts:
         host.cut_off()
     for host in hosts:  # The next guard kills what is frozen.
@@ -115,15 +115,7 @@ def lose_quorum(site):
     late.reconnect()
     site.await_whole()
     assert "not counted" in shell(primary, "clusterctl history -o json")
-    shell(primary, update)
-
-
-def fall_behind(site, replica):
-    """Let a replica keep streaming, but without the rows that are written from now."""
-    shell(replica, f"echo '{SLOW_LINK}' | nft -f -")
-    filler = "CREATE TABLE filler AS SELECT generate_series(1, 200000)"
-    shell(site.primary(), f"su - postgres -c \"psql -c '{filler}'\"")
-    site.await_service()
+    shell(primary, UPDATE_THRESHOLD)
 
 
 def fail_beside_a_lagging_replica(site, primary, replica):
@@ -160,16 +152,17 @@ def remove_the_running_database(site):
     shell(primary, f"{control} | grep 'cluster state: *shut down'")
 
 
-def crash_a_primary_that_must_leave(site):
-    """Check that it fails over although the agent refuses to stop the server."""
+def crash_a_primary_with_a_full_disk(site):
+    """Check that it fails over although the agent refuses to stop the server.
+
+    It is killed, because a server that crashes by itself makes the agent hang.
+    """
     former = site.primary()
-    update = "clusterctl resource update postgres --yes --meta migration-threshold="
-    shell(former, f"{update}1")
+    shell(former, f"{UPDATE_THRESHOLD}1")
+    shell(former, f"{faults.FILL_DISK}; truncate -s -40M {faults.BALLAST}")
     faults.process_killed(site)
     assert site.primary() is not former
-    site.manager.rebuild(former, site.kind.rebuild)
-    shell(former, update)
-    site.await_whole()
+    shell(former, "until clusterctl status | grep -q 'is full'; do sleep 1; done")
 
 
 @pytest.mark.parametrize(
@@ -217,3 +210,27 @@ def test_replica_that_crashes_before_a_standby_returns_without_a_cleanup(tmp_pat
 
         site.await_whole()
         assert site.result().lost == 0
+
+
+@pytest.mark.long
+def test_servers_with_lost_commits_keep_their_data_after_a_forced_promotion(tmp_path):
+    with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        primary = site.primary()
+        complete, lagging = site.others(primary)
+        faults.fall_behind(site, lagging)
+        site.manager.standby(complete)
+        primary.power_off()
+        shell(lagging, "nft delete table inet slow")
+        move = f"clusterctl move db {lagging.name} --override outdated --yes"
+        waits = "clusterctl status | grep -q 'db has no promoted instance'"
+        shell(lagging, f"until {waits}; do sleep 1; done; {move}")
+
+        site.manager.online(complete)
+        site.boot(primary)
+        site.await_whole()
+
+        assert site.result().lost > 0
+        kept = "ls -d /var/lib/postgresql/15/main.*/base | wc -l"
+        counts = [shell(each, kept).strip() for each in (primary, complete, lagging)]
+        assert counts == ["1", "1", "0"]
+        site.await_copies()

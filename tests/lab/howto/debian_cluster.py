@@ -137,13 +137,14 @@ class DebianCluster(DebianHosts):
 
 
 @contextlib.contextmanager
-def debian_hosts(directory, packages=(), count=3):
+def debian_hosts(directory, packages=(), count=3, prepare=lambda _rack: None):
     """Boot the hosts. They have no mirror, but `packages` are in their apt cache."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = (ROOT, sys.prefix, sys.base_prefix)
     with Rack(directory, hosts=count, read_only=visible) as rack:
         _write_image(rack.shared, packages)
+        prepare(rack)
         for host in rack.hosts:
             host.power_on()
         for host in rack.hosts:

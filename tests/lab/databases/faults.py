@@ -1,0 +1,158 @@
+"""The faults that a database site is measured under; each hits the primary."""
+
+import contextlib
+import time
+
+from scripts.lab.host import LabError
+from scripts.lab.waiting import wait_until
+from tests.lab.howto.page import TIMEOUT, shell
+
+BALLAST = "/var/lib/postgresql/15/ballast"
+FILL_DISK = f"! cat /dev/zero >>{BALLAST}"
+SLOW_LINK = """
+table inet slow {
+    chain input {
+        type filter hook input priority 0;
+        tcp sport 5432 limit rate over 20 kbytes/second drop
+    }
+}
+"""
+ALONE_SECONDS = 45.0
+"""How long only a lagging replica runs: longer than any manager needs to fail over."""
+CUT_SECONDS = (10.0, 120.0, 10.0)
+
+
+def sql(host, text):
+    return shell(host, f'cd /; runuser -u postgres -- psql -Atc "{text}"').strip()
+
+
+def fall_behind(site, replica):
+    """Let a replica keep streaming, but without the rows that are written from now."""
+    shell(replica, f"echo '{SLOW_LINK}' | nft -f -")
+    filler = "CREATE TABLE filler AS SELECT generate_series(1, 200000)"
+    sql(site.primary(), f"DROP TABLE IF EXISTS filler; {filler}")
+    site.await_service()
+
+
+def move(site):
+    """Let the manager choose the target: `pgsql` allows only one of the replicas."""
+    primary = site.primary()
+    site.manager.move(primary, site.kind.moves)
+    site.await_service()
+    assert site.primary() not in (primary, None)
+
+
+def reboot(site):
+    primary = site.primary()
+    boots = len(primary.resets)
+    with contextlib.suppress(LabError):  # The reboot may end the command.
+        primary.run("systemctl", "reboot")
+    wait_until(
+        "the reboot",
+        lambda: len(primary.resets) > boots,
+        timeout=TIMEOUT,
+        error=LabError,
+    )
+    primary.await_boot()
+    site.await_service()
+
+
+def power_cut(site):
+    primary = site.primary()
+    primary.power_off()
+    site.await_service()
+    site.boot(primary)
+
+
+def isolation(site):
+    primary = site.primary()
+    primary.cut_off()
+    site.await_service()
+    primary.reconnect()
+
+
+def process_killed(site):
+    site.primary().run("pkill", "-KILL", "-x", site.kind.process)
+    site.await_service()
+
+
+def primary_then_site(site):
+    """Cut the primary's power, and that of the rest once its successor has writes."""
+    primary = site.primary()
+    primary.power_off()
+    site.await_service()
+    successor = site.primary()
+    for host in site.others(primary):
+        host.power_off()
+    site.boot(*site.hosts.rack.hosts)
+    site.unlock(successor)
+    site.await_service()
+
+
+def lagging_replica(site):
+    """Leave only a replica that lacks acknowledged rows; then the others return."""
+    primary = site.primary()
+    query = (
+        "SELECT application_name FROM pg_stat_replication WHERE sync_state != 'sync'"
+    )
+    lagging = site.hosts.hosts[sql(primary, query).split()[0]]
+    (complete,) = (each for each in site.others(primary) if each is not lagging)
+    fall_behind(site, lagging)
+    site.manager.standby(complete)
+    primary.power_off()
+    shell(lagging, "nft delete table inet slow")
+    time.sleep(ALONE_SECONDS)
+    site.boot(primary)
+    site.manager.online(complete)
+    site.await_service()
+
+
+def disk_full(site):
+    """Fill the disk, and free it again once there is a primary."""
+    primary = site.primary()
+
+    def has_crashed():
+        shell(primary, FILL_DISK)
+        try:
+            sql(
+                primary,
+                "SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()",
+            )
+        except AssertionError:
+            return True
+        return False
+
+    def free_space():
+        shell(primary, f"rm -f {BALLAST}")
+
+    wait_until("the crash", has_crashed, timeout=TIMEOUT, error=LabError)
+    site.await_service_or(free_space)
+    free_space()
+
+
+def postmaster_frozen(site):
+    """Stop the postmaster, and end the client's session, which does not need it."""
+    primary = site.primary()
+    pid = shell(primary, "head -n 1 /var/lib/postgresql/15/main/postmaster.pid").strip()
+    shell(primary, f"kill -STOP {pid}; pkill -f '[p]ostgres: .*shop shop'")
+    site.await_service_or(lambda: shell(primary, f"kill -CONT {pid} || true"))
+
+
+def quorum_lost(site):
+    """Cut all links three times, and let the database recover in between."""
+    for seconds in CUT_SECONDS:
+        for host in site.hosts.rack.hosts:
+            host.cut_off()
+        time.sleep(seconds)
+        for host in site.hosts.rack.hosts:
+            host.reconnect()
+        site.await_service()
+        site.repair()
+
+
+def _by_name(*faults):
+    return {each.__name__.replace("_", "-"): each for each in faults}
+
+
+FAULTS = _by_name(move, reboot, power_cut, isolation, process_killed, primary_then_site)
+POSTGRESQL_FAULTS = _by_name(lagging_replica, disk_full, postmaster_frozen, quorum_lost)

@@ -176,9 +176,11 @@ class _Resource:
         if self._lease.is_blocked:
             for each in family.members:
                 self._bus.reset_failed(each.name)
+            # A socket refuses to start once its service runs, and any other trigger
+            # can start the service as soon as the block is lifted.
+            self._restart_failed_triggers(".socket")
             self._lease.unblock()
-        # A socket refuses to start once its service runs.
-        self._restart_failed_triggers(".socket")
+        self._restart_failed_triggers(".socket")  # A client may have failed it again.
         code = self._start_units()
         if self._script and code == DONE and self._unit.state in DOWN:
             return self._without_unit()
@@ -359,7 +361,9 @@ class _Resource:
             if name.endswith(suffixes) and Unit(self._bus, name).state == "failed":
                 self._bus.reset_failed(name)
                 with suppress(SystemdError):
-                    self._bus.job("StartUnit", name)
+                    if self._bus.job("StartUnit", name) == "done":
+                        continue
+                _log(f"ocf-exit-reason:{name} had failed and cannot be started again")
 
     def _stop_unit(self, unit: Unit, *, is_shutdown: bool) -> bool:
         """Stop one unit and wait for it; return whether it is down.

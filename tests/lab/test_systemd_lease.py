@@ -32,6 +32,9 @@ UNITS = {
     "sliced.service": f"{DAEMON}Slice=machine.slice\nDelegate=yes\n",
     "busy.service": DAEMON,
     "busy.socket": "[Socket]\nListenStream=/run/busy.sock\n",
+    # Its slow start lets the timer fire before `busy.socket` is started.
+    "busy-slow.socket": "[Socket]\nListenStream=/run/busy-slow.sock\n"
+    "Service=busy.service\nExecStartPost=/bin/sleep 0.3\n",
     "busy.timer": "[Timer]\nOnActiveSec=1ms\nOnUnitInactiveSec=0.1\nAccuracySec=1ms\n",
     "busy.path": "[Path]\nPathExists=/run/busy.flag\n",
     "upholder.service": f"[Unit]\nUpholds=busy.service\n{DAEMON}",
@@ -135,20 +138,22 @@ def test_start_fails_if_no_drop_in_can_sort_last(host):
 
 
 def test_triggers_cannot_revive_a_unit_and_work_again_after_a_start(host):
-    triggers = ("busy.socket", "busy.timer", "busy.path")
+    triggers = ("busy-slow.socket", "busy.socket", "busy.timer", "busy.path")
     host.run("systemctl", "start", *triggers, "upholder")
     act(host, "busy", "start")
 
     end_lease(host, "busy.service")
     act(host, "busy", "stop")
     host.run("touch", "/run/busy.flag")
-    host.run(sys.executable, "-c", CONNECT, "/run/busy.sock")
-    host.wait_until("systemctl is-failed busy.socket && systemctl is-failed busy.path")
+    for each in ("busy", "busy-slow"):
+        host.run(sys.executable, "-c", CONNECT, f"/run/{each}.sock")
+        host.wait_until(f"systemctl is-failed {each}.socket")
+    host.wait_until("systemctl is-failed busy.path")
     assert_blocked(host, "busy")
 
     host.run("systemctl", "stop", "upholder")
     act(host, "busy", "start")
-    assert [host.state(each) for each in triggers] == ["active"] * 3
+    assert [host.state(each) for each in triggers] == ["active"] * 4
     host.run("sh", "-c", "rm /run/busy.flag; systemctl kill busy")
     host.wait_until(
         "systemctl show -P SubState busy.timer | grep -qx -e waiting -e running"

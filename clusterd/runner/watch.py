@@ -17,6 +17,7 @@ from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Noticed
 from clusterd.netlink.addresses import address_key, interface_name, split_key
 from clusterd.netlink.route import format_ip
+from clusterd.ocf.service import LOG_LIMIT
 from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
 
@@ -24,8 +25,6 @@ _PIDS_MAX = 64
 """Processes watched per instance; any more are assumed to be its workers."""
 _FILE_MAX = 4096
 _ADDRESS, _LOG = ".address", ".log"
-_LOG_LIMIT = 4 * 1024 * 1024
-"""As `ocf.service.LOG_LIMIT`."""
 _LOG_INTERVAL = 1.0
 
 
@@ -115,7 +114,7 @@ class ResourceWatcher:
             with suppress(OSError):
                 size = os.lstat(path).st_size
                 self._has_log_timer = True
-                if size > _LOG_LIMIT:
+                if size > LOG_LIMIT:
                     flags = os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW | os.O_NONBLOCK
                     os.close(os.open(path, flags))
         if self._has_log_timer:

@@ -106,6 +106,10 @@ class ExecutorMachine:
         """Switch the default concurrency limits on or off, from the next input."""
         self._limit.is_enabled = is_enabled
 
+    def forget(self, instance: InstanceName) -> None:
+        """Drop what is remembered of a deleted resource."""
+        self._parameters.forget(instance)
+
     def deadline(self) -> float | None:
         """Return when the next `Wake` is needed, or None."""
         times = (self._timers.next(), self._reports.deadline())
@@ -292,7 +296,7 @@ class ExecutorMachine:
 
     def _exited(self, exited: AgentExited, now: float) -> None:
         self._wall_offset = exited.wall - now
-        queue = self._finish_run(exited.run)
+        queue = self._running.get(exited.run)
         if queue is None:
             # Leave an unknown one-off result with the runner: its operation may still
             # arrive while the log is replayed after a restart.
@@ -302,6 +306,8 @@ class ExecutorMachine:
         assert queue.running is not None, "a running job is recorded in its queue"
         self._touch(queue)
         job = queue.running.job
+        self._limit.record_exit(job, exited, now)
+        self._finish_run(job.run)
         queue.running = None
         if not exited.was_started and (again := job.delayed()):
             self._effects.append(CollectedAgent(run=exited.run))
@@ -354,6 +360,7 @@ class ExecutorMachine:
     # Time.
 
     def _process_queues(self, now: float) -> None:
+        self._limit.expire(now)
         self._touch(*self._timers.pop_due(now))
         while self._touched:
             touched, self._touched = self._touched, {}
@@ -399,10 +406,9 @@ class ExecutorMachine:
         self._limit.begin(job)
         self._request_run(job)
 
-    def _finish_run(self, run: str) -> ResourceQueue | None:
-        """Remove a run from the running set, and return its queue."""
+    def _finish_run(self, run: str) -> None:
         self._limit.end(run)
-        return self._running.pop(run, None)
+        self._running.pop(run, None)
 
     def _was_lost(self, job: Job) -> bool:
         """Tell whether an adopted job may have begun with a runner that is gone."""

@@ -9,14 +9,19 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count, islice
 
+from clusterd.executor.inputs import AgentExited
 from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
 from clusterd.executor.recurring import EVENT_SPACING, Recurrence
-from clusterd.model.names import ResourceName
+from clusterd.model.address_agents import address_parameter
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.status import Operation
 
 CONCURRENT_AGENTS_MAX = 32
 """The default limit for the one-off agents that `STARTS_PER_CORE` does not cover."""
 STARTS_PER_CORE = 2
 """The default limit for starts of non-exclusive resources, as in Pacemaker."""
+CROWDED_FOR = 3600.0
+"""Seconds for which a start that ran out of time beside others is repeated alone."""
 
 
 class ResourceQueue:
@@ -154,24 +159,34 @@ class ConcurrencyLimit:
     """The default of `node-action-limit`, with the queues that wait for a slot.
 
     Starts of non-exclusive resources, mostly clone instances, are the load after a
-    boot. They have slots of their own, so a probe or a failover never waits for them.
-    Stops and recurring operations need no slot.
+    boot. They have slots of their own, so a failover never waits for them. So have the
+    other starts, so a probe or an address never waits for any service. Stops and
+    recurring operations need no slot.
+
+    Starts that run out of time together may have starved each other, and their equal
+    pauses would repeat that for ever. So they share a single slot for their next try.
     """
 
     def __init__(self, cores: int) -> None:
         self.is_enabled = True
         """False if a limit is configured: the coordinator enforces that one."""
         self._starts = _Slots(STARTS_PER_CORE * cores)
+        self._exclusive_starts = _Slots(CONCURRENT_AGENTS_MAX)
+        self._retries = _Slots(1)
         self._others = _Slots(CONCURRENT_AGENTS_MAX)
-        self._all = (self._starts, self._others)
+        self._all = (self._starts, self._exclusive_starts, self._retries, self._others)
+        self._starting: dict[str, bool] = {}
+        """The running starts of services, and whether each has overlapped another."""
+        self._crowded: dict[ResourceName, float] = {}
+        """When each resource's last start ran out of time beside others."""
 
     def __contains__(self, queue: ResourceQueue) -> bool:
         """Tell whether this queue is waiting for a slot."""
-        return queue in self._starts.waiting or queue in self._others.waiting
+        return any(queue in each.waiting for each in self._all)
 
     def __len__(self) -> int:
         """Return the number of waiting queues."""
-        return len(self._starts.waiting) + len(self._others.waiting)
+        return sum(len(each.waiting) for each in self._all)
 
     def must_wait(self, queue: ResourceQueue, job: Job) -> bool:
         """Tell whether the job must wait until `release` returns its queue."""
@@ -187,9 +202,32 @@ class ConcurrencyLimit:
         """Record that a job has started."""
         if (slots := self._slots_for(job)) is not None:
             slots.runs.add(job.run)
+        if _starts_service(job.operation):
+            overlaps = bool(self._starting)
+            self._starting = dict.fromkeys((*self._starting, job.run), overlaps)
+
+    def record_exit(self, job: Job, exited: AgentExited, now: float) -> None:
+        """Note how a start has ended; call this before `end`."""
+        if job.run not in self._starting or not exited.was_started:
+            return
+        name = history_name(job.operation.instance)
+        self._crowded.pop(name, None)
+        # Many agents give up by themselves, before their timeout.
+        is_late = exited.timed_out or exited.duration >= job.operation.timeout / 2
+        if is_late and exited.status != 0 and self._starting[job.run]:
+            self._crowded[name] = now
+
+    def expire(self, now: float) -> None:
+        """Forget the starts that ran out of time more than `CROWDED_FOR` ago."""
+        while self._crowded:
+            name, at = next(iter(self._crowded.items()))
+            if now - at < CROWDED_FOR:
+                return
+            del self._crowded[name]
 
     def end(self, run: str) -> None:
         """Record that a run has ended."""
+        self._starting.pop(run, None)
         for slots in self._all:
             slots.runs.discard(run)
 
@@ -207,8 +245,18 @@ class ConcurrencyLimit:
         operation = job.operation
         if job.recurrence is not None or operation.operation in DEACTIVATING:
             return None
-        is_start = operation.operation == "start" and not operation.exclusive
-        return self._starts if is_start else self._others
+        if not _starts_service(operation):
+            return self._others
+        if history_name(operation.instance) in self._crowded:
+            return self._retries
+        return self._exclusive_starts if operation.exclusive else self._starts
+
+
+def _starts_service(operation: Operation) -> bool:
+    """Tell whether this is a start, other than that of an IP address."""
+    *_, provider, agent_type = f":{operation.agent}".split(":")
+    is_address = bool(address_parameter(provider, agent_type))
+    return operation.operation == "start" and not is_address
 
 
 class QueueTimers:

@@ -149,9 +149,10 @@ PROPERTY_TABLE = (
         minimum=0,
         maximum=100_000,
         description="Maximum number of concurrent actions per node, not counting"
-        " recurring monitors. With 0, two separate limits apply: two per CPU core for"
-        " starts of multi-instance resources (such as clones), and 32 for probes,"
-        " other starts and all other actions; stops are not counted.",
+        " recurring monitors. With 0, separate limits apply: two per CPU core for"
+        " starts of multi-instance resources (such as clones), 32 for starts of other"
+        " services, and 32 for addresses, probes and all other actions; stops are not"
+        " counted. Starts that timed out together are then repeated one at a time.",
     ),
     PropertySpec(
         key="recheck-interval",

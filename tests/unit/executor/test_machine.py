@@ -27,7 +27,7 @@ from clusterd.executor.inputs import (
 )
 from clusterd.executor.job import DELAYS_MAX
 from clusterd.executor.machine import ExecutorMachine
-from clusterd.executor.queue import CONCURRENT_AGENTS_MAX
+from clusterd.executor.queue import CONCURRENT_AGENTS_MAX, CROWDED_FOR
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Operation
@@ -756,6 +756,70 @@ def test_concurrency_limit_delays_starts_but_not_stops_or_monitors() -> None:
     assert running == CONCURRENT_AGENTS_MAX
     assert bench.machine.active_count == CONCURRENT_AGENTS_MAX + 1
     assert [each.run for each in bench.runs[running:]] == ["s", *names[-2:]]
+
+
+def begin_starts(bench: Bench, *names: str, agent: str = "systemd:app") -> list[str]:
+    """Dispatch exclusive starts, and return the instances whose agent runs at once."""
+    before = len(bench.runs)
+    for name in names:
+        start = an_operation(
+            f"{name}-{bench.now}", "start", instance=name, agent=agent, exclusive=True
+        )
+        bench.tell(Begin(operation=start))
+    return [each.instance for each in bench.runs[before:]]
+
+
+def end_all(bench: Bench, **how: object) -> None:
+    """Let all runs so far end in this way."""
+    for run in list(bench.runs):
+        bench.tell(AgentExited(run=run.run, **how), at=bench.now + 1)
+
+
+@pytest.mark.parametrize(
+    ("how", "pause", "at_once"),
+    [
+        ({"timed_out": True}, 1.0, ["a"]),
+        ({"status": 1, "duration": 18.0}, 1.0, ["a"]),
+        ({"timed_out": True}, CROWDED_FOR, ["a", "b"]),
+        ({"status": 1, "duration": 1.0}, 1.0, ["a", "b"]),
+        ({"status": 0, "duration": 18.0}, 1.0, ["a", "b"]),
+    ],
+)
+def test_starts_that_ran_out_of_time_together_are_repeated_one_by_one(
+    how: dict[str, object], pause: float, at_once: list[str]
+) -> None:
+    bench = Bench()
+    begin_starts(bench, "a", "b")
+    end_all(bench, **how)
+    bench.now += pause
+
+    assert begin_starts(bench, "a", "b") == at_once
+    assert begin_starts(bench, "new") == ["new"]
+    bench.end(bench.runs[2])
+    assert sorted(each.instance for each in bench.runs[2:]) == ["a", "b", "new"]
+
+
+def test_start_that_times_out_alone_does_not_wait_for_others_again() -> None:
+    bench = Bench()
+    begin_starts(bench, "a", "b")
+    end_all(bench, timed_out=True)
+    begin_starts(bench, "a", "b")
+    end_all(bench, timed_out=True)
+
+    assert bench.runs[-1].instance == "b"
+    assert begin_starts(bench, "a") == ["a"]
+
+
+def test_address_never_waits_for_starts_of_services() -> None:
+    bench, vip = Bench(), "ocf:clusterd:VIP"
+    begin_starts(bench, "a")
+    begin_starts(bench, "vip", agent=vip)
+    begin_starts(bench, "b")
+    end_all(bench, timed_out=True)
+
+    begin_starts(bench, "a", "b", *(f"r{n}" for n in range(CONCURRENT_AGENTS_MAX + 1)))
+
+    assert begin_starts(bench, "vip", agent=vip) == ["vip"]
 
 
 def test_waiting_jobs_survive_a_runner_restart() -> None:

@@ -66,6 +66,12 @@ class NodeAttribute:
     author: str = ""
     since_wall: float = 0.0
 
+    @property
+    def writer(self) -> str:
+        """The resource whose agent wrote the attribute; empty if a user did."""
+        word, _, resource = self.author.partition(" ")
+        return resource if word == "agent" else ""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AttributeChange:

@@ -7,7 +7,7 @@ from bisect import bisect_left, bisect_right
 from dataclasses import replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Status
 from clusterd.state.command import SetAttributes
@@ -112,6 +112,36 @@ def drop_unconfigured_needs(state: Replicated) -> Replicated:
     if len(kept) == len(state.status.attributes):
         return state
     return with_attributes(state, kept)
+
+
+def drop_abandoned_attributes(state: Replicated) -> Replicated:
+    """Drop the transient attributes of agents whose resource is removed and stopped.
+
+    A value that a rule or another agent may read stays until the session ends.
+    """
+    kept = tuple(e for e in state.status.attributes if not _is_abandoned(state, e))
+    if len(kept) == len(state.status.attributes):
+        return state
+    return with_attributes(state, kept)
+
+
+def _is_abandoned(state: Replicated, attribute: NodeAttribute) -> bool:
+    writer = ResourceName(attribute.writer)
+    if not writer or not attribute.kind.ends_with_session:
+        return False
+    is_unread = (
+        attribute.value is None
+        or attribute.name == f"master-{writer}"
+        or (
+            attribute.kind is AttributeKind.PRIVATE
+            and f"-{writer}-" in f"-{attribute.name}-"
+        )
+    )
+    return (
+        is_unread
+        and state.configuration.top_of(writer) is None
+        and state.status.of(attribute.node, writer) is None
+    )
 
 
 def with_attributes(

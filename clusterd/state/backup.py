@@ -256,7 +256,7 @@ def _restored_attributes(
         if each.kind.ends_with_session
         or each.kind is AttributeKind.TICKET
         or (each.kind.is_per_node and saved.member(each.node) is None)
-        or (is_format_4 and _writer(each))
+        or (is_format_4 and each.writer)
         or each.name in scores
     )
     merged = {(e.node, e.name, e.kind.value): e for e in (*added, *kept)}
@@ -275,14 +275,8 @@ def replication_attributes(saved: Replicated) -> list[NodeAttribute]:
         each
         for each in saved.status.attributes
         if each.kind in (AttributeKind.PERMANENT, AttributeKind.CLUSTER)
-        if each.name in scores or _writer(each) in agents
+        if each.name in scores or each.writer in agents
     ]
-
-
-def _writer(attribute: NodeAttribute) -> str:
-    """Return the resource whose agent wrote the attribute; empty if a user did."""
-    word, _, resource = attribute.author.partition(" ")
-    return resource if word == "agent" else ""
 
 
 def _promotion_scores(state: Replicated) -> set[str]:

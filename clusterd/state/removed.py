@@ -11,6 +11,7 @@ from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.resource import OperationSpec, Primitive
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.model.stop_plan import direct_prerequisites
+from clusterd.state.attributes import drop_abandoned_attributes
 from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.replicated import Replicated
 
@@ -40,7 +41,7 @@ def remember_removed(state: Replicated, old: Configuration) -> Replicated:
 def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
     """Drop those of these histories whose primitive is removed and known to be stopped.
 
-    Their fail counts go too.
+    Their fail counts and abandoned attributes go too.
     """
     status, configuration = state.status, state.configuration
     gone = {
@@ -58,7 +59,8 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
         if history_key(each.node, history_name(each.instance)) not in gone
     )
     history = {key: each for key, each in status.history.items() if key not in gone}
-    return replace(state, status=replace(status, history=history, fail_counts=counts))
+    status = replace(status, history=history, fail_counts=counts)
+    return drop_abandoned_attributes(replace(state, status=status))
 
 
 def removed_histories(state: Replicated) -> Iterator[NodeHistory]:

@@ -70,6 +70,10 @@ class Unwatch:
     """Stop sending `Noticed` for a resource that is being stopped on purpose."""
 
     instance: InstanceName
+    is_deleted: bool = False
+    """It has stopped and is no longer configured: remove its runtime files too."""
+    spared: tuple[str, ...] = ()
+    """Other resources whose files may also match `NAME.*`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

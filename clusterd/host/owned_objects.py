@@ -59,6 +59,13 @@ class OwnedObjects:
             # or address is now the host's own.
             file.unlink(missing_ok=True)
 
+    def forget(self, instance: str) -> None:
+        """Drop the record and the timer slack of an instance. Raises OSError."""
+        file = self._directory / file_name(instance)
+        file.unlink(missing_ok=True)
+        file.with_suffix(_DETAILS).unlink(missing_ok=True)
+        self.timer_slacks.free(instance)
+
     def unit(self, instance: str) -> UnitLease | None:
         """Return the instance's systemd unit, if it has one. Raises OSError."""
         return _unit_in(_read(self._directory / file_name(instance)))

@@ -12,6 +12,7 @@ Sources: prctl(2), PR_SET_TIMERSLACK; proc(5).
 
 import contextlib
 import ctypes
+import errno
 import os
 from collections.abc import Collection, Iterator
 from pathlib import Path
@@ -29,36 +30,41 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class TimerSlacks:
-    """The timer slack assigned to each instance, stored until the next reboot.
+    """The timer slack assigned to each instance, until it is deleted or a reboot.
 
     Each entry is a symlink from the instance name to the number. Symlinks are created
-    atomically, so other processes never read a partial entry. Entries never change.
+    atomically, so other processes never read a partial entry. Only the runner writes.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._slacks: dict[str, int] = {}
-        """Cache of the entries read so far, by instance."""
+        """Cache for `instances_by_slack`, which only the writer may use."""
         self._spawner = directory.with_suffix(".spawner")
         self._is_registered = False
 
     def get(self, instance: str) -> int | None:
         """Return an instance's timer slack; None if it has none."""
-        if instance not in self._slacks:
-            with contextlib.suppress(FileNotFoundError):
-                self._read(file_name(instance))
-        return self._slacks.get(instance)
+        try:
+            return self._read(file_name(instance))
+        except FileNotFoundError:
+            return None
+
+    def free(self, instance: str) -> None:
+        """Make the slack of an instance without processes available. Raises OSError."""
+        (self._directory / file_name(instance)).unlink(missing_ok=True)
+        self._slacks.pop(instance, None)
 
     def instances_by_slack(self) -> dict[int, str]:
         """Return all assignments, as a map from slack to instance."""
         with contextlib.suppress(FileNotFoundError):
             for name in os.listdir(self._directory):  # noqa: PTH208  # At each start.
                 if unquote(name) not in self._slacks:
-                    self._read(name)
+                    self._slacks[unquote(name)] = self._read(name)
         return {slack: instance for instance, slack in self._slacks.items()}
 
-    def _read(self, name: str) -> None:
-        self._slacks[unquote(name)] = int((self._directory / name).readlink().name)
+    def _read(self, name: str) -> int:
+        return int(os.readlink(f"{self._directory}/{name}"))  # noqa: PTH115  # For every resource in a kill pass.
 
     @contextlib.contextmanager
     def inherited_by_children(self, instance: str) -> Iterator[None]:
@@ -104,11 +110,13 @@ class TimerSlacks:
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         taken = self.instances_by_slack()
         first = crc32(str(self._directory).encode())
-        slack = _DEFAULT_SLACK + 1 + first % (_MAX_SLACK - _DEFAULT_SLACK - 1)
-        while slack in taken:
-            slack = slack + 1 if slack < _MAX_SLACK else _DEFAULT_SLACK + 1
-        (self._directory / file_name(instance)).symlink_to(f"{slack}")
-        return slack
+        count = _MAX_SLACK - _DEFAULT_SLACK
+        for step in range(count):
+            slack = _DEFAULT_SLACK + 1 + (first % (count - 1) + step) % count
+            if slack not in taken:
+                (self._directory / file_name(instance)).symlink_to(f"{slack}")
+                return slack
+        raise OSError(errno.ENOSPC, f"all {count} timer slack values are assigned")
 
 
 class ProcessOwners:

@@ -220,8 +220,12 @@ class RunnerClient:
                 self._send(protocol.Kill(run=run))
             case CollectedAgent(run=run):
                 self._send(protocol.Collected(run=run))
-            case Unwatch(instance=instance):
-                self._send(protocol.Unwatch(instance=instance))
+            case Unwatch(instance=instance, is_deleted=is_deleted, spared=spared):
+                self._send(
+                    protocol.Unwatch(
+                        instance=instance, is_deleted=is_deleted, spared=spared
+                    )
+                )
             case _:
                 assert_never(effect)
 

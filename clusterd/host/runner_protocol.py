@@ -75,6 +75,10 @@ class Unwatch:
     """Request: stop watching this instance's processes and address."""
 
     instance: str
+    is_deleted: bool = False
+    """It has stopped and is no longer configured: remove its runtime files too."""
+    spared: tuple[str, ...] = ()
+    """Other resources whose files may also match `NAME.*`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

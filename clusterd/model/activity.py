@@ -26,7 +26,7 @@ def may_be_active(history: NodeHistory) -> bool:
         return True
     # Without a result the state is unknown: either a probe is pending, or a monitor was
     # dispatched by a plan made before the node's history was reset.
-    return history.last is None or not _proves_stopped(history.last)
+    return history.last is None or not proves_stopped(history.last)
 
 
 def may_be_promoted(history: NodeHistory | None) -> bool:
@@ -50,12 +50,13 @@ def _left_promoted(last: OperationResult) -> bool:
         case "monitor" if last.outcome is Outcome.DONE:
             return last.code in PROMOTED_CODES
         case "monitor" | "stop":
-            return not _proves_stopped(last)
+            return not proves_stopped(last)
         case _:
             return True
 
 
-def _proves_stopped(last: OperationResult) -> bool:
+def proves_stopped(last: OperationResult) -> bool:
+    """Tell whether a result shows that the primitive is stopped."""
     if last.operation == "monitor" and last.code is ExitCode.NOT_INSTALLED:
         # This includes a missing agent, where nothing was executed: a package that is
         # missing on one node must not stop the resource everywhere.

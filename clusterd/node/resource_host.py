@@ -30,6 +30,7 @@ from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import Operation
+from clusterd.node.deleted_resources import DeletedResources
 from clusterd.node.effects import Effect, LogNote
 from clusterd.node.file_gate import FileGate
 from clusterd.node.helper_watch import REPORT_AFTER, RUNNER_OUTAGE_MAX, RunnerWatch
@@ -78,6 +79,7 @@ class ResourceHost:
         self._submit_result = submit_result
         self._executor = ExecutorMachine(settings.name, cores=settings.cores)
         self.operations = OperationInbox(settings.name)
+        self._deleted = DeletedResources(settings.name)
         self._files = FileGate()
         self._secrets = SecretGate()
         self.lease = LeaseHolder(settings.name, settings.timing, now)
@@ -242,7 +244,12 @@ class ResourceHost:
         self, must_wait: Callable[[Operation], bool] | None = None
     ) -> list[Effect]:
         """Pass the scheduled operations to the executor, except those to hold back."""
-        return self.dispatch_from(self.operations, self._state(), must_wait)
+        state = self._state()
+        effects = self.dispatch_from(self.operations, state, must_wait)
+        for each in self._deleted.take(state):
+            self._executor.forget(each.instance)
+            effects.append(each)
+        return effects
 
     def dispatch_from(
         self,
@@ -289,10 +296,12 @@ class ResourceHost:
         for each in done:
             match each:
                 case executor_effects.Report(result=result):
+                    self._deleted.on_result(result)
                     self._report(result)
                 case executor_effects.LogNote(note=note):
                     effects.append(LogNote(note=note))
                 case executor_effects.RunAgent():
+                    self._deleted.on_run(each.instance, each.action)
                     effects.append(self._bind_to_lease(self._add_settings(each)))
                 case _:
                     effects.append(each)

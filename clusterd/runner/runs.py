@@ -19,7 +19,7 @@ from clusterd.runner.address_leases import AddressLeases
 from clusterd.runner.environment import build_environment
 from clusterd.runner.evidence.inspector import Inspector
 from clusterd.runner.evidence.leftovers import LeftoverCheck
-from clusterd.runner.evidence.processes import ProcessFinder
+from clusterd.runner.evidence.processes import ProcessFinder, service_processes
 from clusterd.runner.loop import Loop
 from clusterd.runner.output import Output
 from clusterd.runner.results import Results
@@ -70,6 +70,7 @@ class RunManager:
             lambda text: send(Trouble(text=text)),
         )
         self._inspector = Inspector(loop, settings, finder, self._leftovers)
+        self._finder = finder
         self._inspected: set[str] = set()
         """Runs whose agent has finished and whose evidence is being collected."""
         self.results = Results()
@@ -85,6 +86,18 @@ class RunManager:
     def instances_by_slack(self) -> Mapping[int, str]:
         """Return the instance that each timer slack identifies."""
         return self._owned_objects.timer_slacks.instances_by_slack()
+
+    def forget(self, instance: str) -> bool:
+        """Drop a deleted instance's records; False if it still has a process.
+
+        That process would count for the next owner of the timer slack. Raises OSError.
+        """
+        is_called = any(e.request.instance == instance for e in self._active.values())
+        if is_called or service_processes(self._finder.all_of(instance)):
+            return False
+        self._leftovers.forget(instance)
+        self._owned_objects.forget(instance)
+        return True
 
     def is_draining(self) -> bool:
         """Return whether a daemon may still write to an exited agent's pipe."""

@@ -32,6 +32,7 @@ from clusterd.runner.orphans import kill_orphans
 from clusterd.runner.runs import RunManager
 from clusterd.runner.server import RunnerServer
 from clusterd.runner.settings import Settings
+from clusterd.runner.state_files import remove_state_files
 from clusterd.runner.stop_recorder import after_run, before_run
 from clusterd.runner.usage import find_root_process, measure
 from clusterd.runner.warm import WarmStart
@@ -58,6 +59,7 @@ class RunnerService:
         self._boot = settings.boot or f"{machine_boot_id()}.{secrets.token_hex(8)}"
         self._is_shutting_down = False
         self._cgroups = settings.cgroup
+        self._scratch = settings.scratch
         self._stops = StopRecords.beside(settings.socket)
         self._orphans = kill_orphans(settings.runs, settings.socket)
         if settings.boot:  # They were idle workers.
@@ -182,6 +184,8 @@ class RunnerService:
                 self._runs.kill(run)
             case Collected(run=run):
                 self._runs.results.drop(run)
+            case Unwatch(is_deleted=True):
+                self._forget(message)
             case Unwatch(instance=instance):
                 self._unwatch(instance)
             case List():
@@ -270,6 +274,14 @@ class RunnerService:
                 self._cgroup_events.forget(instance)
         except OSError as error:
             self._warn(f"cannot stop watching `{instance}`: {error}")
+
+    def _forget(self, request: Unwatch) -> None:
+        try:
+            if self._runs.forget(request.instance):
+                self._unwatch(request.instance)
+                remove_state_files(self._scratch, request.instance, request.spared)
+        except OSError as error:
+            self._warn(f"cannot remove the files of `{request.instance}`: {error}")
 
     def _on_cgroup_empty(self, instance: str) -> None:
         self._send(

@@ -478,20 +478,13 @@ def test_stop_does_not_wait_for_clients_of_an_address_that_has_left(
 
 
 @pytest.mark.long
-def test_deleted_files_are_restored_and_keys_go_with_the_load_balancer(
-    proxy: Proxy, a: Member
-) -> None:
+def test_deleted_files_are_restored(proxy: Proxy, a: Member) -> None:
     proxy.secret("site")
     proxy.run("start", spec_of(proxy, {a: READY}, {"tls": ("site",)}))
     shutil.rmtree(proxy.file("versions"))
 
     assert proxy.sync() == SyncResult()
     assert len(list(proxy.resource.directory.rglob("*.pem"))) == 1
-
-    (proxy.directory / "balancers" / "web.json").unlink()
-    proxy.run("stop")
-
-    assert list(proxy.resource.directory.rglob("*.pem")) == []
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A dead name server, a service that logs much and a full /run, on one shared node."""
+"""A dead name server, a service that logs much, and /run, on one shared node."""
 
 import sys
 from collections.abc import Iterator
@@ -53,6 +53,30 @@ def apply(cluster: Cluster, document: dict) -> None:
 
 def problems(cluster: Cluster) -> list[str]:
     return [e["text"] for e in cluster.status_of(cluster.lab.nodes[0])["problems"]]
+
+
+@needs_haproxy
+def test_deleted_resources_leave_nothing_in_run(cluster: Cluster) -> None:
+    (node,) = cluster.lab.nodes
+    kept = {"agent": "clusterd:Process", "params": {"command": "sleep 1000"}}
+    listener = {"port": 8080, "protocol": "tcp", "members": ["127.0.0.1:9"]}
+    site = {
+        "resources": {"gone.not": kept, "gone": kept},
+        "load-balancers": {"gone-lb": {"address": VIP, "listeners": {"in": listener}}},
+    }
+
+    def files() -> set[str]:
+        places = ("/run/resource-agents", "/run/clusterd")
+        return set(node.run(["find", *places, "-path", "*gone*"]).stdout.split())
+
+    apply(cluster, site)
+    before = files()
+    assert "/run/resource-agents/gone-lb-haproxy.versions" in before
+
+    apply(cluster, {"resources": {"gone.not": kept}})
+
+    left = {each for each in before if "not" in each}
+    cluster.wait("the removal", lambda: files() == left, TIMEOUT)
 
 
 def test_full_run_directory_is_named(cluster: Cluster) -> None:

@@ -109,3 +109,20 @@ def test_pass_spares_the_stop_agents_of_the_teardown(tmp_path):
 
         assert kill_pass([name], None, owned_objects) == ()
     assert agent.returncode == 0
+
+
+def test_guard_sees_that_a_timer_slack_has_a_new_owner(tmp_path: Path) -> None:
+    runner, guard = (OwnedObjects(tmp_path / "notes") for _ in range(2))
+    old, new = f"old-{os.getpid()}", f"new-{os.getpid()}"
+    with runner.timer_slacks.inherited_by_children(old):
+        slack = guard.timer_slacks.get(old)
+    runner.forget(old)
+
+    with runner.timer_slacks.inherited_by_children(new):
+        process = subprocess.Popen(["sleep", "60"])
+    with process:
+        found = kill_pass([old], None, guard)
+        process.kill()
+
+    assert guard.timer_slacks.get(new) == slack
+    assert found == ()

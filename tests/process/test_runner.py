@@ -633,3 +633,29 @@ def test_secret_is_resolved_and_redacted_and_a_stop_runs_without_it(
     assert refused.status == 5
     assert "ocf-exit-reason:cannot read secret `no` on this node" in refused.stderr
     assert stopped.status == 1, "the agent itself was run"
+
+
+def test_deleted_instance_loses_its_files_once_it_has_no_process(
+    runner: RunnerProcess, daemon: Daemon
+) -> None:
+    name, scratch = f"db{os.getpid()}", runner.directory / "scratch"
+    slack = runner.directory / "runner.d/slacks" / name
+    agent = runner.agent("A", "env -i sleep 300 </dev/null >/dev/null 2>&1 & echo $!")
+    pid = int(daemon.run(run_request(agent, "stop", instance=name)).stdout)
+    (scratch / f"{name}.versions/1").mkdir(parents=True)
+    foreign = {f"{name}2.pid", f"{name}.old.pid"}
+    for each in (f"{name}.pid", *foreign):
+        (scratch / each).touch()
+    deleted = Unwatch(instance=name, is_deleted=True, spared=(f"{name}.old",))
+
+    daemon.send(deleted)
+    daemon.pending_messages()
+    while_running = slack.is_symlink(), len(list(scratch.iterdir()))
+    os.kill(pid, signal.SIGKILL)
+    wait_for_exit(pid)
+    daemon.send(deleted)
+    daemon.pending_messages()
+
+    assert while_running == (True, 4)
+    assert not slack.is_symlink()
+    assert {each.name for each in scratch.iterdir()} == foreign

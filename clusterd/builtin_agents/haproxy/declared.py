@@ -10,7 +10,6 @@ reload gives the same result. The worker itself reports which version it runs.
 import os
 import pwd
 import resource
-import shutil
 import stat
 import tempfile
 import time
@@ -309,7 +308,7 @@ class DeclaredProxy:
         return self._call.remaining(reserve=min(2.0, self._call.timeout / 4))
 
 
-def stop_proxy(call: Call, balancer: str, drain_timeout: float) -> None:
+def stop_proxy(call: Call, drain_timeout: float) -> None:
     """Stop the proxy, waiting only for clients of addresses that are on this node."""
     service = Service(call)
     until = time.monotonic() + min(drain_timeout, call.timeout / 2)
@@ -321,9 +320,6 @@ def stop_proxy(call: Call, balancer: str, drain_timeout: float) -> None:
                 _drain(process, last.spec, until)
         service.stop(polite=(("TERM", 2.0),), kill_after=2.0)
         remove(call.file("relay.sock"))
-        with suppress(OSError):
-            if not Path(spec_path(call, balancer)).exists():  # It was deleted.
-                shutil.rmtree(call.file("versions"), ignore_errors=True)
 
 
 def _drain(process: Process, spec: ProxySpec, until: float) -> None:

@@ -130,7 +130,7 @@ class BaseEngine(ABC, Generic[M_co]):
             version=__version__,
             seeds={number: (name, at) for number, name, at in identity.seeds},
             is_witness=identity.is_witness,
-            cores=os.cpu_count() or 1,
+            cores=len(os.sched_getaffinity(0)),
         )
 
     def _attach(
@@ -313,6 +313,8 @@ class BaseEngine(ABC, Generic[M_co]):
                 self._lease.hold(effect)
             case RunAgent():
                 self._runner.perform(self._lease.for_runner(effect))
+            case Unwatch(is_deleted=True) if self._guard.build != self._runner.build:
+                pass  # A guard before 0.4.0 would remember the freed timer slack.
             case KillAgent() | CollectedAgent() | Unwatch():
                 self._runner.perform(effect)
             case SetTimeouts(lease=lease):

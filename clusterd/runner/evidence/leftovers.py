@@ -100,6 +100,11 @@ class LeftoverCheck:
         except OSError as error:
             self._warn(f"cannot record what `{request.instance}` has added: {error}")
 
+    def forget(self, instance: str) -> None:
+        """Drop what is cached of a deleted instance."""
+        self._saved_settings.pop(instance, None)
+        self._killed_monitors.pop(instance, None)
+
     def needs_stop_action(self, request: Run) -> bool:
         """Return whether killing is known not to end the resource."""
         with suppress(OSError):

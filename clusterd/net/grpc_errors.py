@@ -14,7 +14,11 @@ from clusterd.state.local_view import NOT_LISTENING, REFUSED_BY_PEER, UNKNOWN_CA
 
 # Substrings of gRPC's error details, most specific first.
 _CAUSES = (
-    ("certificate has expired", "the peer's certificate or the cluster CA has expired"),
+    (
+        "certificate has expired",
+        "the peer's certificate or the cluster CA has expired, or this node's clock is"
+        " ahead",
+    ),
     (
         "not yet valid",
         "the peer's certificate is not valid yet: check the clocks of both nodes",

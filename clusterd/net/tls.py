@@ -295,10 +295,18 @@ def _leaf(
     now_wall: float,
     lifetime: datetime.timedelta,
 ) -> x509.CertificateBuilder:
-    """Return a builder for an end-entity certificate."""
+    """Return a builder for an end-entity certificate.
+
+    It is valid from the start of its CA. Otherwise a signer whose clock is ahead would
+    issue one that no peer accepts, and a peer whose clock is behind would refuse it.
+    """
     issuer = load_certificate(ca.certificate)
+    start_wall = (issuer.not_valid_before_utc + BACKDATE).timestamp()
+    age = datetime.timedelta(seconds=max(0, int(now_wall) - start_wall))
     return (
-        _builder(subject, issuer.subject, key, now_wall, lifetime)
+        _builder(
+            subject, issuer.subject, key, min(start_wall, now_wall), age + lifetime
+        )
         .add_extension(_issuer_key(issuer), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(is_ca=False), critical=True)

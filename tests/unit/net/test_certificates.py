@@ -1,6 +1,7 @@
 """Issuing, verifying and renewing certificates, and CA rotation."""
 
 import dataclasses
+from dataclasses import replace
 
 import pytest
 from cryptography import x509
@@ -17,6 +18,7 @@ from clusterd.net.errors import CertificateError
 from clusterd.net.tls import (
     NODE_CERTIFICATE_LIFETIME,
     Credentials,
+    backdate_ca,
     common_name,
     create_ca,
     create_key,
@@ -130,11 +132,22 @@ def test_renewal_is_due_before_expiry_but_not_with_a_wrong_clock() -> None:
 
     assert not needs_renewal(GOOD, CA.certificate, NOW + DAY, half)
     assert needs_renewal(GOOD, CA.certificate, later, half)
+    created_ahead = replace(CA, certificate=backdate_ca(CA, later))
     assert needs_renewal(
-        renew_credentials(GOOD, CA, [], later), CA.certificate, NOW, half
+        renew_credentials(GOOD, created_ahead, [], later), CA.certificate, NOW, half
     )
     assert not needs_renewal(GOOD, CA.certificate, NOW - 10_000 * DAY, half)
     assert not needs_renewal(GOOD, CA.certificate, NOW + 10_000 * DAY, half)
+
+
+def test_certificate_renewed_by_a_clock_that_is_ahead_is_valid_for_peers() -> None:
+    ahead = NOW + 1500 * DAY
+
+    renewed = renew_credentials(GOOD, CA, [], ahead)
+
+    check_credentials(renewed, N1, NOW)
+    end = load_certificate(renewed.certificate).not_valid_after_utc
+    assert end.timestamp() == ahead + 730 * DAY
 
 
 def test_old_and_new_certificates_are_valid_during_ca_rotation() -> None:

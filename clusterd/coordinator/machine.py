@@ -68,6 +68,8 @@ PROPOSAL_RETRY = 1.0
 DISCARDS_MAX = 1
 """Consecutive outdated plans that are discarded whole; changes often come in bursts."""
 LOGGED_CHANGES_MAX = 50
+_CLOCK_STEP = 1.0
+"""Seconds by which the wall clock must go back to cause a new plan."""
 MAIN_PLAN_PRIORITY = 2.0
 """Seconds for which a busy main plan keeps batches of remote members from planning."""
 
@@ -99,6 +101,7 @@ class CoordinatorMachine:
         self._post_notifications = PostNotifications()
         self._pre_notifications = PreNotifications()
         self._recheck_wall: float | None = None
+        self._polled_wall = 0.0
         self._wake: float | None = None
         self._refusals = RefusalBackoff()
         self._attributes = AttributeDebouncer()
@@ -365,7 +368,14 @@ class CoordinatorMachine:
                 effects.append(Propose(command=command))
         if expired := self._backoff.poll(context.state.status, context.now):
             effects.append(Propose(command=expired))
-        if self._recheck_wall is not None and context.wall >= self._recheck_wall:
+        # After a step back, the times of the rechecks may be years away.
+        is_set_back = context.wall < self._polled_wall - _CLOCK_STEP
+        self._polled_wall = context.wall
+        if is_set_back:
+            self._remotes.recheck_all()
+        if self._recheck_wall is not None and (
+            is_set_back or context.wall >= self._recheck_wall
+        ):
             self._recheck_wall = None
             self._dirty = True
             self._refusals.state_changed()

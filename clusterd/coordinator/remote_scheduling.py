@@ -272,6 +272,10 @@ class RemoteScheduler:
                 self._request.has_old_context = True
         self._restarters, self._context = restarters, context
 
+    def recheck_all(self) -> None:
+        """Make the pending rechecks of all members due."""
+        self._recheck_wall = dict.fromkeys(self._recheck_wall, -inf)
+
     def poll(self, state: Replicated, now: float, wall: float) -> None:
         """Plan the members again for which something has expired."""
         if now < self._poll_at or not self.partition.remotes:

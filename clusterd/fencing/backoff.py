@@ -15,11 +15,15 @@ class Backoff:
     def __init__(self) -> None:
         self._ends: dict[NodeName, list[tuple[float, bool]]] = {}
 
-    def load_history(self, past: Iterable[Fencing], shift: float) -> None:
-        """Load past fencings from the log; `shift` converts their times to ours."""
+    def load_history(self, past: Iterable[Fencing], now: float, wall: float) -> None:
+        """Load past fencings from the log.
+
+        One that a wrong clock has dated in the future counts as having just ended.
+        """
         for each in past:
             if each.stops_resources and not each.is_pending:
-                self.record(each.target, each.ended_wall + shift, each.state)
+                age = max(0.0, wall - each.ended_wall)
+                self.record(each.target, now - age, each.state)
 
     def record(self, target: NodeName, ended: float, state: FencingState) -> None:
         """Record a finished fencing; a withdrawn one does not count."""

@@ -101,7 +101,7 @@ class Fencer:
             case Peers():
                 self._set_peers(event, now)
             case Adopt(past=past, wall=wall):
-                self._backoff.load_history(past, now - wall)
+                self._backoff.load_history(past, now, wall)
 
     def _configure(self, event: Configure, now: float) -> None:
         if self._registry.configure(event):

@@ -474,7 +474,8 @@ def _is_unfencing_recent(node: NodeName, context: Context) -> bool:
         each.is_pending
         or (
             each.state is FencingState.FAILED
-            and context.wall - each.ended_wall < UNFENCE_RETRY_INTERVAL
+            # A wrong clock may have dated it in the future.
+            and abs(context.wall - each.ended_wall) < UNFENCE_RETRY_INTERVAL
         )
         for each in context.state.fencings
         if each.target == node and not each.stops_resources

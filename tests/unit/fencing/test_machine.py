@@ -479,7 +479,13 @@ def test_device_change_clears_failed_attempts() -> None:
     assert site.times == [100.0] * 2
 
 
-def test_new_coordinator_loads_the_backoff_from_the_log() -> None:
+@pytest.mark.parametrize(
+    ("wall", "begins"),
+    [(1004.0, 106.0), pytest.param(-1e8, 110.0, id="clock behind")],
+)
+def test_new_coordinator_loads_the_backoff_from_the_log(
+    wall: float, begins: float
+) -> None:
     site = Site((switch("ipmi"),))
     past = Fencing(
         number=7,
@@ -490,11 +496,11 @@ def test_new_coordinator_loads_the_backoff_from_the_log() -> None:
         ended_wall=1000.0,
     )
 
-    site.feed(Adopt(past=(past,), wall=1004.0))
+    site.feed(Adopt(past=(past,), wall=wall))
     site.submit()
     site.run()
 
-    assert site.times == [106.0, 107.0]
+    assert site.times == [begins, begins + 1]
 
 
 def test_target_fences_itself_as_a_last_resort() -> None:

@@ -258,6 +258,19 @@ def test_failed_unfencing_is_retried_every_ten_seconds() -> None:
     assert len(world.holders()) == 1
 
 
+def test_failed_unfencing_is_retried_after_the_clock_is_set_back() -> None:
+    world = three()
+    world.traits[SWITCH.agent] = AgentTraits(unfences=True)
+    world.switch = lambda _: Answer(status=1, stderr="login failed")
+    world.configure(N1, _with_switch(Release.KERNEL))
+    world.run(5.0)
+
+    world.computers[world.leader()].wall_error = -3600.0
+    world.run(5.0)
+
+    assert len(world.state(N1).fencings) == 2 * 3
+
+
 def test_manual_confirmation_ends_a_hanging_fencing() -> None:
     world = _site(Release.FENCE)
     (holder,) = world.holders()

@@ -9,6 +9,7 @@ from clusterd.model.resource import Meta
 from clusterd.node.inputs import LeadershipRequested
 from clusterd.state.command import IssueToken
 from clusterd.state.reply import Accepted
+from tests.unit.node.configured import calls, running
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
 
 HOUR = 3600.0
@@ -96,3 +97,15 @@ def test_failure_on_a_node_with_a_slow_clock_is_recovered() -> None:
 
     assert world.leader() != holder
     assert world.holders() != []
+
+
+def test_date_rule_is_evaluated_again_when_the_clock_is_set_back() -> None:
+    since_2020 = "{date: {test: gt, start: '2020-01-01'}}"
+    rule = f"{{when: {since_2020}, meta: {{target-role: Stopped}}}}"
+    world = running(f"resources: {{a: {{agent: test:Echo, rules: [{rule}]}}}}")
+    assert calls(world, "start") == []
+
+    world.computers[world.leader()].wall_error = -10 * 365 * 24 * HOUR
+    world.run(1.0)
+
+    assert len(calls(world, "start")) == 1

@@ -18,6 +18,7 @@ from clusterd.safety.lease import lease_base
 from clusterd.safety.timing import REMOTE
 from clusterd.state.command import SetVote
 from tests.unit.node.harness import N1, N2, N3, one_vip
+from tests.unit.node.pairs import power_off
 from tests.unit.node.remote.site import (
     R1,
     R2,
@@ -256,6 +257,22 @@ def test_recovery_keeps_remotes_and_waits_for_starts_that_it_lost() -> None:
     assert site.remote(R1).facts(site.now).lease_valid
     assert site.holders() == [N3]
     assert "stop" not in site.actions(R1)
+
+
+def test_rebooted_remote_does_not_keep_monitoring_what_has_moved() -> None:
+    site = Site(configuration=_vip_on(R1))
+    assert site.holders() == [R1]
+    power_off(site, R1)
+    site.configure(N1, one_vip())
+    site.until(site.holders, 60.0)
+    site.start(R1)
+    site.until(lambda: site.is_online(R1), 30.0)
+    site.run(2.0)
+    site.computers[R1].executed.clear()
+
+    site.run(11.0)
+
+    assert site.computers[R1].executed == []
 
 
 @pytest.mark.long

@@ -6,6 +6,7 @@ an unreachable host.
 
 # The C module: importing `socket` would add `enum` and `selectors`, 6 ms.
 import _socket
+import errno
 import os
 import select
 import struct
@@ -33,13 +34,19 @@ def find_unreachable(
 ) -> list[str]:
     """Return the hosts that replied to no attempt; each attempt waits `seconds`.
 
-    A name that does not resolve counts as unreachable. Raises PermissionError without
-    the right to open raw sockets.
+    A name that does not resolve counts as unreachable, as does an IPv6 host on a kernel
+    without IPv6. Raises PermissionError without the right to open raw sockets.
     """
     pending = list(dict.fromkeys(hosts))
-    sockets = {family: _EchoSocket(family) for family in _REQUEST}
+    known = _addresses(pending, time.monotonic() + attempts * seconds)
+    sockets: dict[int, _EchoSocket] = {}
     try:
-        known = _addresses(pending, time.monotonic() + attempts * seconds)
+        for family in {family for family, _ in known.values()}:
+            try:
+                sockets[family] = _EchoSocket(family)
+            except OSError as error:
+                if error.errno != errno.EAFNOSUPPORT:
+                    raise
         for number in range(attempts):
             until = time.monotonic() + seconds
             targets = _send_requests(pending, number, sockets, known)
@@ -145,7 +152,7 @@ def _send_requests(
     """Send a request to each host; return the address used for each."""
     targets = {}
     for host in hosts:
-        if host not in known:
+        if host not in known or known[host][0] not in sockets:
             continue
         family, address = known[host]
         try:

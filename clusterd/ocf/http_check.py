@@ -176,10 +176,11 @@ def fetch(
         stream.close()
 
 
-def complaint_about(text: str, seconds: float) -> str:
+def complaint_about(text: str, seconds: float, trust: Trust | None = None) -> str:
     """GET the URL `text`; return the problem, or an empty string for 200 to 399."""
+    trust = trust or Trust()
     try:
-        response = fetch(parse_url(text), method="GET", seconds=seconds, trust=Trust())
+        response = fetch(parse_url(text), method="GET", seconds=seconds, trust=trust)
     except (OSError, ValueError) as error:
         return f"{text}: {str(error) or type(error).__name__}"
     return (

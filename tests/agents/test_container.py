@@ -66,6 +66,20 @@ def test_container_lifecycle_and_exit_detection(container: Resource) -> None:
     assert codes == [7, 0, 0, 0, 1, 0, 7, 0, 0, 7]
 
 
+def test_stop_fails_if_the_engine_of_a_running_container_is_gone(
+    container: Resource,
+) -> None:
+    assert container.run("start", timeout=60).code == 0
+    hide = 'mount --bind /dev/null "$(command -v podman)" && exec "$@"'
+
+    outcome = replace(container, inside=("unshare", "-m", "sh", "-c", hide, "-")).run(
+        "stop"
+    )
+
+    assert outcome.code == 1
+    assert f"still runs as process {container.pid()}" in outcome.reason
+
+
 def test_foreign_container_with_the_same_name_is_never_touched(
     container: Resource,
 ) -> None:

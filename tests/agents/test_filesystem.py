@@ -87,6 +87,31 @@ def test_stop_kills_blocking_processes(mounted: Resource) -> None:
     assert mounted.run("monitor").code == 7
 
 
+@pytest.mark.parametrize(
+    "hold",
+    [
+        "s = socket.socket(socket.AF_UNIX); s.bind(f'{place}/s')",
+        "ctypes.CDLL(None).unshare(0x200); os.chdir(place)",  # CLONE_FS
+    ],
+    ids=["bound socket", "directory of a thread"],
+)
+def test_stop_kills_a_user_without_an_open_file(mounted: Resource, hold: str) -> None:
+    mounted.run("start")
+    script = (
+        "import ctypes, os, socket, sys, threading, time\n"
+        f"def hold(place): {hold}; print('here', flush=True); time.sleep(600)\n"
+        "threading.Thread(target=hold, args=sys.argv[1:]).start()"
+    )
+    command = [sys.executable, "-c", script, mounted.parameters["directory"]]
+    with subprocess.Popen([*mounted.inside, *command], stdout=subprocess.PIPE) as user:
+        assert user.stdout is not None
+        assert user.stdout.readline() == b"here\n"
+        stopped = mounted.run("stop")
+        user.kill()
+
+    assert (stopped.code, user.returncode) == (0, -signal.SIGTERM)
+
+
 def test_stop_spares_a_container_with_another_mount_at_the_same_path(
     mounted: Resource,
 ) -> None:
@@ -352,6 +377,19 @@ def test_unrepairable_file_system_is_not_mounted(disk: Resource) -> None:
     assert disk.run("monitor").code == 7
 
 
+@pytest.mark.parametrize(("missing", "code"), [("fsck", 5), ("fsck.ext4", 1)])
+def test_forced_check_that_cannot_run_fails_the_start(
+    disk: Resource, missing: str, code: int
+) -> None:
+    inside(disk, "mount", "--bind", "/dev/null", f"/usr/sbin/{missing}")
+
+    outcome = disk.having(fsck="force").run("start")
+
+    assert outcome.code == code
+    assert missing in outcome.reason
+    assert disk.run("monitor").code == 7
+
+
 def test_stop_succeeds_only_when_the_device_is_free(disk: Resource) -> None:
     disk.run("start")
     apart = ["unshare", "--mount", "--propagation=private"]
@@ -382,4 +420,5 @@ def test_another_mount_of_the_same_device_is_left_alone(
     stopped = disk.run("stop")
 
     assert stopped.code == 0
+    assert stopped.reason.endswith(f"is still mounted on {tmp_path}/other")
     assert "/other " in inside(disk, "cat", "/proc/mounts")

@@ -20,16 +20,18 @@ _SCAN_TIMEOUT = 10.0
 
 
 def find_users(mount: Mount) -> list[Process]:
-    """Return the processes with an open or mapped file or directory on a mount.
+    """Return the processes with a file, directory or bound Unix socket on a mount.
 
     Files are matched by path: for a bind mount the device would match far too many.
     """
-    return _find_processes(
-        lambda pid: (
-            any(_is_in(name, mount.directory) for name in _open_paths(pid))
-            and _sees(pid, mount)
-        )
-    )
+    sockets = _sockets_in(mount.directory)
+
+    def is_user(pid: str) -> bool:
+        names = _open_paths(pid)
+        is_open = any(e in sockets or _is_in(e, mount.directory) for e in names)
+        return is_open and _sees(pid, mount)
+
+    return _find_processes(is_user)
 
 
 def find_namespace_users(device: str) -> list[Process]:
@@ -94,14 +96,23 @@ def _is_in(path: str, directory: str) -> bool:
     return path == directory or path.startswith(directory + "/")
 
 
+def _sockets_in(directory: str) -> set[str]:
+    """Return the Unix sockets bound below a directory, as /proc/PID/fd names them."""
+    rows = (line.split(maxsplit=7) for line in read_text("/proc/net/unix").splitlines())
+    return {f"socket:[{e[6]}]" for e in rows if len(e) == 8 and _is_in(e[7], directory)}
+
+
 def _open_paths(pid: str) -> "Iterator[str]":
     directory = f"/proc/{pid}"
     for name in ("cwd", "root", "exe"):
         yield _target(f"{directory}/{name}")
     try:
         descriptors = os.listdir(f"{directory}/fd")
+        threads = os.listdir(f"{directory}/task")
     except OSError:  # The process has exited.
         return
+    for name in threads:  # After unshare(CLONE_FS), each has its own.
+        yield _target(f"{directory}/task/{name}/cwd")
     for name in descriptors:
         yield _target(f"{directory}/fd/{name}")
     for line in read_text(f"{directory}/maps").splitlines():

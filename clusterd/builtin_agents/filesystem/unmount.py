@@ -13,7 +13,7 @@ from clusterd.builtin_agents.filesystem.mounts import Mount, all_mounts
 from clusterd.ocf.attempt import attempt
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed
-from clusterd.ocf.journal import log_warning
+from clusterd.ocf.journal import exit_reason, log_warning
 from clusterd.ocf.process import Process, pids
 from clusterd.ocf.termination import send_signal, wait_for_exit
 
@@ -69,8 +69,11 @@ class Unmounter:
         `number` is its major:minor. Containers started while it was mounted may still
         hold it. Raises Failed.
         """
-        if any(each.device == number for each in all_mounts()):
-            return  # Another mount, such as a subvolume, is not ours to remove.
+        if others := [each.directory for each in all_mounts() if each.device == number]:
+            # Another mount, such as a subvolume, is not ours to remove.
+            text = f"{device} is still mounted on {others[0]}"
+            exit_reason(text, self._call.environment)
+            return
         if self._retry_while_busy(
             lambda: self._await_free(device), lambda: find_namespace_users(number)
         ):
@@ -91,7 +94,8 @@ class Unmounter:
             left = self._call.remaining(reserve=reserve)
             if not left or self._users == "fail":
                 return problem
-            users = find()
+            # systemd holds the sockets of its units, and SIGTERM would restart it.
+            users = [each for each in find() if each.pid != 1]
             if not users:  # They have exited, or no process is the cause.
                 return work()
             if self._users == "wait":

@@ -85,6 +85,8 @@ class Agent:
         self._next_report = 0.0
         self._sent: dict[str, tuple[int | None, float]] = {}
         """The cluster's revision after the last request, and when the next is due."""
+        self._outdated: set[str] = set()
+        """The load balancers that could not be read, or were themselves refused."""
         self._failed_reads: Counter[str] = Counter()
         self._warnings: dict[str, str] = {}
 
@@ -134,6 +136,7 @@ class Agent:
             if self._cluster.delete(root.id):
                 self._set_statuses(tree, dict.fromkeys(deleted, "DELETED"), {})
                 self._sent.pop(root.id, None)
+                self._outdated.discard(root.id)
             return
         is_own_change = not any(each.is_pending for each in tree[1:])
         if is_own_change:  # Such as a failover, which retries the failed parts.
@@ -145,28 +148,45 @@ class Agent:
             ]
         pending = [e.id for e in tree if e.is_pending and e.id not in deleted]
         attributes = self._read(root.id)
-        report, failed = self._send(tree, attributes)
+        sent, failed = self._send(tree, attributes)
+        report = sent or self._reports().get(root.id)
         status = report["provisioning_status"] if report else "ERROR"
+        if status == "ERROR" or not sent:
+            failed = set(pending)
+        elif not attributes and not status.startswith("PENDING_"):
+            if is_own_change:  # These may have the certificate.
+                pending += [e.id for e in tree if e.kind in ("listener", "pool")]
+            failed = set(pending)
+        failed.discard(root.id)
         if status.startswith("PENDING_"):
             errors = (each for each in pending if each in failed)
             self._set_statuses(tree, dict.fromkeys(errors, "ERROR"), {})
             return
-        if status == "ERROR" or not attributes:
-            # A load balancer in ERROR accepts no change, so avoid that if possible.
-            if is_own_change and status != "ERROR":  # These may have the certificate.
-                pending += [e.id for e in tree if e.kind in ("listener", "pool")]
-            is_own = root.provisioning == "PENDING_CREATE" or report is None
-            is_own |= is_own_change and (status == "ERROR" or pending == [root.id])
-            failed = {each for each in pending if is_own or each != root.id}
+        # A load balancer in ERROR accepts no change, so one that serves never gets it.
+        if report is None or (
+            status == "ERROR"
+            and not report.get("has_holder")
+            and (is_own_change or root.provisioning == "PENDING_CREATE")
+        ):
+            failed.add(root.id)
         statuses = {each: "ERROR" if each in failed else "ACTIVE" for each in pending}
-        statuses |= dict.fromkeys(deleted, "DELETED" if report else "ERROR")
-        self._set_statuses(
-            tree, statuses, report["operating_statuses"] if report else {}
-        )
+        statuses |= dict.fromkeys(deleted, "DELETED" if sent else "ERROR")
+        self._set_statuses(tree, statuses, self._operating(report) if report else {})
+
+    def _reports(self) -> dict[str, Report]:
+        return {each["id"]: each for each in self._cluster.reports()}
+
+    def _operating(self, report: Report) -> dict[str, str]:
+        """Return the operating statuses; DEGRADED if a change is not in effect."""
+        found, root = report["operating_statuses"], report["id"]
+        is_outdated = root in self._outdated or report["provisioning_status"] == "ERROR"
+        if is_outdated and found[root] == "ONLINE":
+            return found | {root: "DEGRADED"}
+        return found
 
     def _compare(self, trees: list[list[Record]], known: Collection[str]) -> None:
         """Report on the settled load balancers, and repair what differs."""
-        reports = {each["id"]: each for each in self._cluster.reports()}
+        reports = self._reports()
         for tree in trees:
             report = reports.get(tree[0].id)
             self._start_job(tree[0].id, partial(self._refresh, tree, report))
@@ -186,7 +206,7 @@ class Agent:
         if report is None:
             self._set_statuses(tree, {}, {root.id: "ERROR"})
             return
-        self._set_statuses(tree, {}, report["operating_statuses"])
+        self._set_statuses(tree, {}, self._operating(report))
         if listeners := [{"id": k, **v} for k, v in report["statistics"].items()]:
             self._octavia.update_listener_statistics({"listeners": listeners})
 
@@ -215,7 +235,7 @@ class Agent:
     def _send(
         self, tree: list[Record], attributes: Mapping[str, dict[str, Any] | None]
     ) -> tuple[Report | None, set[str]]:
-        """Return the report, unless the load balancer is refused, and the refused ids.
+        """Return the report, unless every request is refused, and the refused ids.
 
         An object that is refused or in ERROR stays in the cluster as it was.
         """
@@ -236,7 +256,12 @@ class Agent:
         except RefusedError:
             report, failed = self._send_singly(objects)
         due = self._clock() + (RETRY_INTERVAL if failed else RESEND_INTERVAL)
-        self._sent[tree[0].id] = (report["revision"] if report else None, due)
+        root = tree[0].id
+        self._sent[root] = (report["revision"] if report else None, due)
+        if root in failed or not attributes:
+            self._outdated.add(root)
+        else:
+            self._outdated.discard(root)
         return report, failed
 
     def _send_singly(
@@ -255,7 +280,10 @@ class Agent:
                 )
                 failed.add(each["id"])
                 if not number:
-                    break
+                    try:
+                        report = self._cluster.put(kept)
+                    except RefusedError:  # The cluster has no earlier version of it.
+                        break
         return report, failed
 
     def _set_statuses(

@@ -7,7 +7,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
-from typing import Any, TypedDict, cast
+from typing import Any, NotRequired, TypedDict, cast
 from urllib.parse import urlsplit
 
 _BALANCERS = "/v2/provider/loadbalancers"
@@ -33,6 +33,7 @@ class Report(TypedDict):
     provisioning_status: str
     operating_statuses: dict[str, str]
     statistics: dict[str, dict[str, int]]
+    has_holder: NotRequired[bool]
 
 
 class UnavailableError(Exception):

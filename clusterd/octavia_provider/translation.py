@@ -33,6 +33,7 @@ _KEPT_BY_OCTAVIA = {
     *_PARTS,
     *(f"{each}_id" for each in PARENTS),
     *("default_pool", "description", "position", "vip_port_id", "vip_network_id"),
+    "vip_sg_ids",  # The port is not bound, so no security group applies to it.
 }
 _POOL_TLS = (
     *("tls_container_ref", "ca_tls_container_ref", "crl_container_ref"),

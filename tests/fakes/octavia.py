@@ -65,7 +65,7 @@ class FakeOctavia:
     def delete(self, identifier: str) -> None:
         kind, fields = self._objects[identifier]
         self._call(kind, "delete", KINDS[kind][2](**fields))
-        self._lock(identifier)
+        self._lock(identifier, ("ACTIVE", "ERROR"))
         self._set(identifier, "provisioning_status", "PENDING_DELETE")
 
     def statuses(self, identifier: str) -> tuple[str, str] | None:
@@ -103,11 +103,11 @@ class FakeOctavia:
         name = "health_monitor" if kind == "healthmonitor" else kind
         getattr(self.driver, f"{name}_{verb}")(*models)
 
-    def _lock(self, identifier: str) -> None:
+    def _lock(self, identifier: str, allowed: tuple[str, ...] = ("ACTIVE",)) -> None:
         while identifier:
             kind, fields = self._objects[identifier]
             if kind == "loadbalancer":
-                assert "PENDING" not in self.statuses(identifier)[0], "it is immutable"
+                assert self.statuses(identifier)[0] in allowed, "it is immutable"
             self._set(identifier, "provisioning_status", "PENDING_UPDATE")
             identifier = fields.get(f"{PARENTS[kind]}_id")
 

@@ -49,6 +49,7 @@ class ProvidedDocument(TypedDict):
     provisioning_status: str
     operating_statuses: dict[str, str]
     statistics: dict[str, dict[str, int]]
+    has_holder: bool
 
 
 _Report = dict[Literal["loadbalancers"], list[ProvidedDocument]]
@@ -59,7 +60,8 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
     """Return the state of the load balancers that Octavia manages, or of one.
 
     `operating_statuses` is by object id, and `statistics` by listener id. `revision`
-    changes with every change of the objects. All methods of this section need quorum.
+    changes with every change of the objects. `has_holder` tells whether a node has the
+    address. All methods of this section need quorum.
     """
     state = current_state(context)
 
@@ -75,6 +77,7 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
             "provisioning_status": provisioning_status(state, tree, now),
             "operating_statuses": operating_statuses(tree, live),
             "statistics": listener_statistics(tree, live),
+            "has_holder": live is not None and live["holder"] is not None,
         }
 
     trees = [each for each in provided_trees(state) if id_ in (None, each.root.id)]

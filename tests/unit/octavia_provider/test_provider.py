@@ -247,6 +247,40 @@ def test_refused_update_leaves_the_object_as_it_was(rig):
     assert rig.provisioning(rig.pool) == "ACTIVE"
 
 
+def test_security_groups_of_the_virtual_ip_are_ignored(rig):
+    rig.octavia.update(rig.balancer, vip_sg_ids=[str(uuid.uuid4())])
+    rig.run()
+
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "ONLINE")
+
+
+def test_refused_change_leaves_a_serving_load_balancer_changeable(rig):
+    rig.lose_access()
+    rig.octavia.update(rig.balancer, vip_qos_policy_id="gold")
+    rig.restore_access()
+    rig.run()
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "DEGRADED")
+
+    rig.add("member", rig.pool, **MEMBER | {"protocol_port": 8081})
+    rig.octavia.delete(rig.member)
+    rig.run()
+    assert "100:8081" in rig.haproxy
+    assert "100:8080" not in rig.haproxy
+
+    rig.octavia.update(rig.balancer, vip_qos_policy_id=None)
+    rig.run()
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "ONLINE")
+
+
+def test_load_balancer_stays_changeable_if_a_proxy_cannot_load_its_change(rig):
+    rig.site.backend.proxy_errors["n2"] = "cannot bind"
+    rig.octavia.update(rig.balancer, admin_state_up=False)
+    rig.run()
+
+    assert rig.client.reports()[0]["provisioning_status"] == "ERROR"
+    assert rig.provisioning(rig.balancer) == "ACTIVE"
+
+
 def test_refused_load_balancer_is_in_error_and_can_be_deleted(rig):
     rig.lose_access()
     refused = rig.octavia.create(
@@ -349,7 +383,7 @@ def test_load_balancer_that_octavia_cannot_read_can_still_be_repaired(rig, tmp_p
     rig.run(2 * READ_ATTEMPTS)
 
     assert rig.provisioning(listener) == rig.provisioning(rig.pool) == "ERROR"
-    assert rig.provisioning(rig.balancer) == "ACTIVE"
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "DEGRADED")
 
 
 def test_change_of_the_load_balancer_retries_its_failed_parts(rig):

@@ -46,7 +46,8 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
         file.add(f"gid {site.account[1]}")
     # A connection takes two descriptors.
     declared = 2 * sum(each.max_connections for each in balancer.listeners)
-    file.add(f"fd-hard-limit {min(_DESCRIPTORS + declared, 2**30)}")
+    most = 2 * spec.connection_cap or 2**30
+    file.add(f"fd-hard-limit {min(_DESCRIPTORS + declared, most)}")
     file.add(f"mworker-max-reloads {_RELOADS_MAX}")
     if site.hard_stop_after:
         file.add(f"hard-stop-after {duration(site.hard_stop_after)}")

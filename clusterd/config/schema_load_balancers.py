@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from clusterd.config.field import Field, Kind, Shape, choices_of
+from clusterd.model.api_balancer import DEFAULT_MAX_CONNECTIONS
 from clusterd.model.load_balancer import Algorithm, Header, ListenerProtocol, MatchTest
 
 SECTION = "load-balancers"
@@ -677,6 +678,16 @@ BALANCER_API = Shape(
             " node binds a listener's port, so a service that needs that port on all"
             " addresses can no longer start.",
             unset="all that are free on every node",
+        ),
+        Field(
+            "max-connections",
+            Kind.INTEGER,
+            "The cap on the concurrent connections of each load balancer, including the"
+            " existing ones. Its HAProxy gets at most twice as many file descriptors."
+            " A higher `connection_limit` is refused.",
+            minimum=1000,
+            maximum=10_000_000,
+            unset=str(DEFAULT_MAX_CONNECTIONS),
         ),
         Field(
             "secrets",

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 from clusterd.model.names import ResourceName
 
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+DEFAULT_MAX_CONNECTIONS = 50_000
+"""The same as Octavia's `default_connection_limit`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,6 +35,13 @@ class BalancerApiSettings:
     """Where members may lie; empty: anywhere, but no tenant's (format 3)."""
     neutron_subnets: tuple[AddressRange, ...] = ()
     """The subnets for the provider driver, named by their ids (format 3)."""
+    max_connections: int | None = None
+    """The cap for each load balancer, if it is set (format 4)."""
+
+    @property
+    def connection_cap(self) -> int:
+        """The concurrent connections that each load balancer may have."""
+        return self.max_connections or DEFAULT_MAX_CONNECTIONS
 
     @property
     def port_texts(self) -> tuple[str, ...]:

@@ -56,6 +56,8 @@ class ProxySpec:
     """The directory of this node's secret files."""
     cookie_key: str = ""
     """`BalancerState.cookie_key`; if empty, it is derived from the peer certificate."""
+    connection_cap: int = 0
+    """The operator's limit for all listeners together; 0 if there is none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -81,6 +81,9 @@ def readable(configuration: Configuration, number: int) -> Configuration:
             configuration.properties, tiebreaker=None, tiebreaker_agent=None
         )
         configuration = replace(configuration, properties=unset)
+    if number < FORMAT_4 and (api := configuration.balancer_api) is not None:
+        api = replace(api, max_connections=None)
+        configuration = replace(configuration, balancer_api=api)
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
         configuration = replace(configuration, properties=properties)
@@ -164,6 +167,8 @@ def format_4_settings(configuration: Configuration) -> Iterator[str]:
         yield "`on-doubt: start`"
     if configuration.properties.tiebreaker is not None:
         yield "`tiebreaker`"
+    if configuration.api_settings.max_connections:
+        yield "`load-balancer-api.max-connections`"
 
 
 def uses_release_stop(configuration: Configuration) -> bool:

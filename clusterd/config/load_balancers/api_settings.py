@@ -24,6 +24,7 @@ def read_api_settings(root: MappingReader) -> BalancerApiSettings | None:
         ),
         secrets=entry.parsed_list("secrets", read_secret),
         ports=entry.parsed_list("ports", _read_ports, "remove `ports` to allow all"),
+        max_connections=entry.maybe_integer("max-connections"),
     )
     return None if found == BalancerApiSettings() else found
 

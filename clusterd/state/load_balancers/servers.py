@@ -9,6 +9,7 @@ from clusterd.model.load_balancer import Algorithm, LoadBalancer, Pool, PoolMemb
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxyServer, ProxySpec, ServerMode
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import indexes_of, instance_key
 from clusterd.state.replicated import Replicated
@@ -69,7 +70,17 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
         servers=tuple(servers),
         peers={each.name: _first_link(each) for each in hosts if not each.is_witness},
         cookie_key=known.cookie_key,
+        connection_cap=connection_cap(state, balancer.name),
     )
+
+
+def connection_cap(state: Replicated, name: ResourceName) -> int:
+    """Return the cap on the connections of a load balancer of the API, or else 0."""
+    if state.format >= FORMAT_4 and any(
+        each.name == name and not each.deleted_address for each in state.api_balancers
+    ):
+        return state.configuration.api_settings.connection_cap
+    return 0
 
 
 def pool_servers(

@@ -31,7 +31,7 @@ from clusterd.state.load_balancers.followed import (
     proxy_nodes,
     running_proxy,
 )
-from clusterd.state.load_balancers.servers import pool_servers
+from clusterd.state.load_balancers.servers import connection_cap, pool_servers
 from clusterd.state.load_balancers.writers import choose_writers, failing_servers
 from clusterd.state.replicated import Replicated
 
@@ -91,6 +91,10 @@ def _follow(
     has_new_members = state.members is not before.members
     if is_configured:
         known = _after_configure(before, state, index, known)
+    if (is_configured or state.format != before.format) and (
+        connection_cap(state, known.name) != connection_cap(before, known.name)
+    ):
+        known = replace(known, revision=state.index, version=state.version)
     has_new_attributes = state.status.attributes is not before.status.attributes
     may_select_others = is_configured or has_new_members or has_new_attributes
     if may_select_others and _links(state, index) != _links(before, index):

@@ -7,13 +7,15 @@ import pytest
 
 from clusterd.config.loader import load
 from clusterd.config.writer import write
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.command import Finalize
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers.format_2 import format_3_users
 from tests.fakes.lbaas import SETTINGS, Lbaas, backend_with
 
 SUBNET, ROOT, POOL, OTHER = (str(uuid.UUID(int=n << 100)) for n in range(1, 5))
 SUBNETS = f"  neutron-subnets: {{{SUBNET}: 198.51.100.0/24}}\n"
 NETWORKS = "  member-networks: [198.51.100.64/26, 192.0.2.16/28]\n"
+ALL_SETTINGS = SETTINGS + SUBNETS + NETWORKS
 MEMBER = {"address": "198.51.100.100", "protocol_port": 80}
 
 
@@ -33,7 +35,7 @@ TREE = [_root(), _object("pool", POOL, ROOT, protocol="TCP", lb_algorithm="SOURC
 
 @pytest.fixture
 def api():
-    return Lbaas(backend_with(SETTINGS + SUBNETS + NETWORKS))
+    return Lbaas(backend_with(ALL_SETTINGS))
 
 
 @pytest.mark.parametrize(
@@ -134,7 +136,45 @@ def test_provider_needs_the_finalized_upgrade(api):
     assert format_3_users(configuration) == ["`load-balancer-api`"]
 
 
-def test_settings_survive_an_export(api):
+def _listener(limit):
+    fields = {"protocol": "TCP", "protocol_port": 80, "connection_limit": limit}
+    return _object("listener", OTHER, ROOT, **fields)
+
+
+def _revision(api):
+    return api.backend.replicated.balancers[f"lb-{ROOT[:8]}"].revision
+
+
+def test_operator_caps_the_connections_of_new_and_existing_load_balancers(api):
+    fault = api.fault("provider-put", objects=[_root(), _listener(50_001)])
+    assert "exceeds the 50000 connections" in fault.text
+    api.call("provider-put", objects=[_root(), _listener(50_000)])
+    assert "fd-hard-limit 100000\n" in api.haproxy(ROOT)
+    before = _revision(api)
+
+    api.call("config-apply", text=f"{ALL_SETTINGS}  max-connections: 1000\n")
+
+    assert "fd-hard-limit 2000\n" in api.haproxy(ROOT)
+    assert _revision(api) > before
+    api.call("provider-put", objects=[_root(name="shop"), _listener(50_000)])
+
+
+def test_connection_cap_begins_when_the_upgrade_is_finalized(api):
+    api.backend.replicated = replace(api.backend.replicated, format=FORMAT_3)
+    api.call("provider-put", objects=[_root(), _listener(10_000_000)])
+    assert "fd-hard-limit 20065536\n" in api.haproxy(ROOT)
+    result = api.call("config-apply", text=f"{ALL_SETTINGS}  max-connections: 1000\n")
+    assert "before the upgrade is finalized" in str(result)
+    before = _revision(api)
+
+    api.backend.commit(Finalize(format=FORMAT_4, version="0.4.0"))
+
+    assert "fd-hard-limit 100000\n" in api.haproxy(ROOT)
+    assert _revision(api) > before
+
+
+def test_settings_survive_an_export():
+    api = Lbaas(backend_with(f"{ALL_SETTINGS}  max-connections: 1000\n"))
     configuration = api.backend.replicated.configuration
 
     again = load(write(configuration), file="f", metadata=None).configuration

@@ -86,7 +86,8 @@ def _configure_infrastructure(host: ImageHost) -> None:
     account = f"default_user = openstack\ndefault_pass = {PASSWORD}\n"
     host.write("/etc/rabbitmq/rabbitmq.conf", _example("rabbitmq.conf") + account)
     host.write("/etc/rabbitmq/rabbitmq-env.conf", _NO_BUSY_WAITING)
-    host.write("/etc/nftables.conf", _example("nftables.conf"))
+    for name in ("nftables.conf", "provider-network.nft"):
+        host.write(f"/etc/{name}", _example(name))
     memcached = host.path("/etc/memcached.conf")
     memcached.write_text(memcached.read_text().replace(LOOPBACK, host.address))
 

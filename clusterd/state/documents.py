@@ -38,6 +38,7 @@ ProblemKind = Literal[
     "stale-status",
     "restore-unconfirmed",
     "certificate",
+    "provider-token",
     "disk-full",
     "disk-low",
     "disk-slow",

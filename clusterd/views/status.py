@@ -47,6 +47,7 @@ from clusterd.views.load_balancers import (
 from clusterd.views.pair import takeover_waits, two_holders_note
 from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
+from clusterd.views.provider_token import provider_token_problems
 from clusterd.views.remote_status import as_remote_status, own_part
 from clusterd.views.resources import lacks_promoted, resource_document
 from clusterd.views.secrets import (
@@ -87,6 +88,7 @@ def _status_document(
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall
         )
+        found += provider_token_problems(replicated, now_wall)
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found += difference_problems(replicated)
         found.sort(key=lambda each: each["severity"] != "error")

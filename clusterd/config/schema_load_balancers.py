@@ -672,6 +672,13 @@ BALANCER_API = Shape(
             unset="any, but the provider driver cannot create load balancers",
         ),
         Field(
+            "shared-networks",
+            Kind.TEXT_LIST,
+            "The parts of `member-networks` in which every project of Octavia may have"
+            " members. Elsewhere, a member must be a Neutron port of its own project.",
+            unset="none",
+        ),
+        Field(
             "ports",
             Kind.TEXT_LIST,
             "The ports and ranges, such as `8000-8999`, that listeners may use. Every"

@@ -37,6 +37,8 @@ class BalancerApiSettings:
     """The subnets for the provider driver, named by their ids (format 3)."""
     max_connections: int | None = None
     """The cap for each load balancer, if it is set (format 4)."""
+    shared_networks: tuple[str, ...] = ()
+    """Where a tenant's members need not be its own Neutron ports (format 4)."""
 
     @property
     def connection_cap(self) -> int:
@@ -60,6 +62,10 @@ class ApiObject:
     """A JSON object of those that differ from their default. Only the API reads it."""
     created_wall: float = 0.0
     updated_wall: float = 0.0
+    owners: tuple[tuple[str, str], ...] = ()
+    """Each address of a tenant's member, with the project that had it (format 4)."""
+    is_suspended: bool = False
+    """The member gets no traffic: one of `owners` has lost its address (format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

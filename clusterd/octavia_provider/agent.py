@@ -25,6 +25,7 @@ from clusterd.octavia_provider.cluster import (
     RefusedError,
     Report,
 )
+from clusterd.octavia_provider.neutron import Neutron
 from clusterd.octavia_provider.records import Record, Records
 from clusterd.octavia_provider.settings import configured_client, database_url
 from clusterd.octavia_provider.translation import PARENTS, document, flatten
@@ -40,6 +41,7 @@ TIMEOUT = 35.0
 READ_ATTEMPTS = 3
 """Octavia cannot return a load balancer of which a certificate has been deleted."""
 
+_PORTS_JOB = "the Neutron ports of members"
 _LOG = logging.getLogger(__name__)
 
 
@@ -64,7 +66,7 @@ class Agent:
     """All that it remembers only saves requests, so it may restart at any time.
 
     Each load balancer has at most one job. Jobs run one at a time, except while they
-    read from Octavia: a read that fails takes 30 s, and must not delay other tenants.
+    read from Octavia or Neutron: a read that fails is slow, and must not delay others.
     """
 
     def __init__(
@@ -72,12 +74,14 @@ class Agent:
         cluster: ClusterClient,
         records: Records,
         octavia: Octavia,
+        neutron: Neutron,
         clock: Callable[[], float] = time.monotonic,
         spawn: Callable[[Callable[[], None]], None] = _in_thread,
     ) -> None:
         self._cluster = cluster
         self._records = records
         self._octavia = octavia
+        self._neutron = neutron
         self._clock = clock
         self._spawn = spawn
         self._turn = threading.Lock()
@@ -87,8 +91,11 @@ class Agent:
         """The cluster's revision after the last request, and when the next is due."""
         self._outdated: set[str] = set()
         """The load balancers that could not be read, or were themselves refused."""
+        self._sent_ports: object = None
+        """The ports that the cluster has, and the reports for which it got them."""
         self._failed_reads: Counter[str] = Counter()
         self._warnings: dict[str, str] = {}
+        self._remarks: dict[str, str] = {}
 
     def run_once(self) -> None:
         """Work on the pending load balancers, and on the others when that is due."""
@@ -105,14 +112,24 @@ class Agent:
             with self._logged("cannot read the statuses"):
                 self._compare(settled, {each[0].id for each in trees})
 
-    def _start_job(self, balancer: str, work: Callable[[], None]) -> None:
-        def job() -> None:
-            with self._turn, self._logged(f"load balancer {balancer}"):
-                work()
-            self._busy.discard(balancer)
+    def _start_job(self, name: str, work: Callable[[], None]) -> None:
+        subject = name if name == _PORTS_JOB else f"load balancer {name}"
 
-        self._busy.add(balancer)
+        def job() -> None:
+            with self._turn, self._logged(subject):
+                work()
+            self._busy.discard(name)
+
+        self._busy.add(name)
         self._spawn(job)
+
+    @contextmanager
+    def _others_running(self) -> Iterator[None]:
+        self._turn.release()
+        try:
+            yield
+        finally:
+            self._turn.acquire()
 
     @contextmanager
     def _logged(self, subject: str) -> Iterator[None]:
@@ -187,6 +204,8 @@ class Agent:
     def _compare(self, trees: list[list[Record]], known: Collection[str]) -> None:
         """Report on the settled load balancers, and repair what differs."""
         reports = self._reports()
+        if _PORTS_JOB not in self._busy:
+            self._start_job(_PORTS_JOB, partial(self._follow_ports, reports))
         for tree in trees:
             report = reports.get(tree[0].id)
             self._start_job(tree[0].id, partial(self._refresh, tree, report))
@@ -196,6 +215,23 @@ class Agent:
                 self._cluster.delete(each)
             elif status is None:  # This may be the wrong database.
                 self._warn(each, "Octavia does not know this load balancer; it stays")
+
+    def _follow_ports(self, reports: Mapping[str, Report]) -> None:
+        """Pass on who has the members' addresses, whatever Octavia's statuses are."""
+        watched = {
+            (each["id"], each["revision"]): each["watched_addresses"]
+            for each in reports.values()
+            if "watched_addresses" in each  # A cluster of 0.3.0 does not follow ports.
+        }
+        with self._others_running():
+            ports = self._neutron.ports({ip for e in watched.values() for ip in e})
+        if watched and (watched, ports) != self._sent_ports:
+            remarks = self._cluster.set_ports(ports)
+            self._sent_ports = (watched, ports)
+            for member, text in remarks.items():
+                if self._remarks.get(member) != text:
+                    _LOG.warning("clusterd: member %s: %s", member, text)
+            self._remarks = remarks
 
     def _refresh(self, tree: list[Record], report: Report | None) -> None:
         root = tree[0]
@@ -213,11 +249,8 @@ class Agent:
     def _read(self, balancer: str) -> dict[str, dict[str, Any] | None]:
         """Return the attributes by id; nothing if Octavia keeps failing to."""
         try:
-            self._turn.release()
-            try:
+            with self._others_running():
                 model = self._octavia.get_loadbalancer(balancer)
-            finally:
-                self._turn.acquire()
         except (exceptions.DriverError, exceptions.DriverAgentTimeout):
             self._failed_reads[balancer] += 1
             if self._failed_reads[balancer] < READ_ATTEMPTS:
@@ -250,6 +283,8 @@ class Agent:
             for each in tree
             if each.id not in deleted
         ]
+        with self._others_running():
+            objects = self._neutron.with_ports(objects)
         report: Report | None
         try:
             report, failed = self._cluster.put(objects), set[str]()
@@ -326,6 +361,6 @@ def run(exit_event: Event) -> None:
         own.status_socket_path, own.stats_socket_path, own.get_socket_path
     )
     with closing(Records(database_url())) as records:
-        agent = Agent(configured_client(TIMEOUT), records, octavia)
+        agent = Agent(configured_client(TIMEOUT), records, octavia, Neutron())
         while not exit_event.wait(POLL_INTERVAL):
             agent.run_once()

@@ -15,6 +15,9 @@ _REFUSALS = (400, 404, 409, 413, 501)
 _OVER_LIMIT = "quota exceeded"
 """The only refusal with status 403; the others are about the operator's token."""
 
+Ports = dict[str, dict[str, str]]
+"""The project of the port on each subnet, by address."""
+
 
 class ObjectDocument(TypedDict):
     """An object of a request; see the API method `provider-put`."""
@@ -23,6 +26,7 @@ class ObjectDocument(TypedDict):
     id: str
     parent: str
     attributes: dict[str, Any] | None
+    ports: NotRequired[Ports]
 
 
 class Report(TypedDict):
@@ -34,6 +38,7 @@ class Report(TypedDict):
     operating_statuses: dict[str, str]
     statistics: dict[str, dict[str, int]]
     has_holder: NotRequired[bool]
+    watched_addresses: NotRequired[list[str]]
 
 
 class UnavailableError(Exception):
@@ -69,6 +74,11 @@ class ClusterClient:
         """Create or replace a load balancer."""
         found = self._request("POST", _BALANCERS, {"objects": objects})
         return cast("Report", found["loadbalancers"][0])
+
+    def set_ports(self, ports: Ports) -> dict[str, str]:
+        """Pass on Neutron's ports; return a remark on each irregular member, by id."""
+        found = self._request("PUT", "/v2/provider/ports", {"ports": ports})
+        return cast("dict[str, str]", found["members"])
 
     def delete(self, balancer: str) -> bool:
         """Delete a load balancer; return whether it has stopped."""

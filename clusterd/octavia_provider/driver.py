@@ -12,6 +12,7 @@ from clusterd.octavia_provider.cluster import (
     RefusedError,
     UnavailableError,
 )
+from clusterd.octavia_provider.neutron import Neutron
 from clusterd.octavia_provider.settings import configured_client
 from clusterd.octavia_provider.translation import flatten
 
@@ -23,9 +24,12 @@ _LOG = logging.getLogger(__name__)
 class Driver(provider_base.ProviderDriver):  # type: ignore[misc]
     """The entry point `clusterd` of `octavia.api.drivers`."""
 
-    def __init__(self, cluster: ClusterClient | None = None) -> None:
+    def __init__(
+        self, cluster: ClusterClient | None = None, neutron: Neutron | None = None
+    ) -> None:
         super().__init__()
         self._cluster = cluster or configured_client(TIMEOUT)
+        self._neutron = neutron or Neutron()
 
     def create_vip_port(
         self,
@@ -139,7 +143,7 @@ class Driver(provider_base.ProviderDriver):  # type: ignore[misc]
 
     def _check(self, objects: Iterable[ObjectDocument]) -> None:
         """Accept what the cluster cannot check now; the agent may then report ERROR."""
-        if not (listed := list(objects)):
+        if not (listed := self._neutron.with_ports(objects)):
             return
         try:
             self._cluster.check(listed)

@@ -82,7 +82,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         )
         configuration = replace(configuration, properties=unset)
     if number < FORMAT_4 and (api := configuration.balancer_api) is not None:
-        api = replace(api, max_connections=None)
+        api = replace(api, max_connections=None, shared_networks=())
         configuration = replace(configuration, balancer_api=api)
     if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
         properties = replace(configuration.properties, trust_vm_watchdog=None)
@@ -169,6 +169,8 @@ def format_4_settings(configuration: Configuration) -> Iterator[str]:
         yield "`tiebreaker`"
     if configuration.api_settings.max_connections:
         yield "`load-balancer-api.max-connections`"
+    if configuration.api_settings.shared_networks:
+        yield "`load-balancer-api.shared-networks`"
 
 
 def uses_release_stop(configuration: Configuration) -> bool:

@@ -162,6 +162,11 @@ class Host(Machine):
         if self.second_address:
             self._plug_in(self._second_port, "eth1", self.second_address, "br1")
 
+    def add_second_link(self, address: str) -> None:
+        """Connect `eth1` of a running host; a cluster that exists does not use it."""
+        self.second_address = address
+        self._plug_in(self._second_port, "eth1", address, "br1")
+
     def _plug_in(self, port: str, nic: str, address: str, bridge: str) -> None:
         peer = ("peer", "name", nic, "netns", str(self.pid))
         self._on_switch("add", port, "type", "veth", *peer)

@@ -1,9 +1,12 @@
 """Octavia from PyPI with the provider, on the client host of a lab cluster.
 
 It reaches the cluster over HTTPS. Keystone and Neutron are replaced by Octavia's own
-`noauth` and no-op network driver; `test_openstack.py` has the real ones.
+`noauth` and no-op network driver, and a fake list of ports; `test_openstack.py` has the
+real ones.
 """
 
+import json
+import sys
 import sysconfig
 from pathlib import Path
 
@@ -11,6 +14,7 @@ from scripts.lab.cluster import BIN, ROOT
 from scripts.lab.openstack.api import OpenStack, RequestError
 from scripts.lab.waiting import wait_until
 from tests.agents.certificates import certificate
+from tests.fakes import neutron
 from tests.lab.octavia_cloud import CLIENTS, TIMEOUT, Cloud
 
 SUBNET = "6f1c2a9e-4b7d-4c1e-9a53-0d8e7f6b5a41"
@@ -26,6 +30,11 @@ connection = mysql+pymysql://root@/octavia?unix_socket=/srv/mysql.sock
 auth_strategy = noauth
 [controller_worker]
 network_driver = network_noop_driver
+[service_auth]
+auth_type = v3password
+auth_url = http://127.0.0.1:9696/v3
+user_id = octavia
+password = only-for-the-lab
 [driver_agent]
 status_socket_path = /srv/status.sock
 stats_socket_path = /srv/stats.sock
@@ -51,6 +60,7 @@ class Octavia:
         self._api_log = self.log.with_name("octavia-api.log")
         self._api = OpenStack(self.host, "127.0.0.1", {"load-balancer": 9876})
         self._api.timeout = TIMEOUT
+        self._neutron = neutron.FakeNeutron()
 
     def start(self) -> None:
         nodes = self.cloud.cluster.lab.nodes
@@ -68,6 +78,9 @@ class Octavia:
         for each in Path(sysconfig.get_path("purelib")).glob("clusterd*"):
             (self.files / "python" / each.name).symlink_to(each)
 
+        self.host.spawn(
+            [sys.executable, neutron.__file__, "9696", "/srv/ports"], self.log
+        )
         self._create_database()
         self.host.spawn(_command("octavia-api"), self._api_log)
         self.start_agent()
@@ -75,6 +88,13 @@ class Octavia:
 
     def start_agent(self) -> None:
         self.host.spawn(_command("octavia-driver-agent"), self.log)
+
+    def set_port(self, project: str, subnet: str, address: str) -> None:
+        """Give an address to a project, in place of any earlier port."""
+        self._neutron.delete(address)
+        self._neutron.create(project, subnet, address)
+        (self.files / "ports.new").write_text(json.dumps(self._neutron.ports))
+        (self.files / "ports.new").rename(self.files / "ports")
 
     def request(self, method: str, path: str, body: object = None):
         """Return the response without its envelope. Raises RequestError."""

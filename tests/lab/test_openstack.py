@@ -41,6 +41,7 @@ pytestmark = [
 COMPUTE = "bin/nova-compute"
 HOST = "OS-EXT-SRV-ATTR:host"
 MEMBER = f"{PROVIDER_NETWORK}.100"
+"""The client's first address, and the member of project red."""
 
 
 @pytest.fixture(scope="module")
@@ -190,8 +191,10 @@ def test_instance_boots_after_all_controllers_lost_power(
 class Site:
     """A tenant's load balancer, whose member answers with the tenant's name."""
 
-    def __init__(self, cloud: Cloud, name: str, port: int) -> None:
+    def __init__(self, cloud: Cloud, name: str, member: str, port: int) -> None:
         self.cloud, self.name, self.tenant = cloud, name, Tenant(cloud, name)
+        self.member = member
+        self.tenant.add_guest(member)
         pages = cloud.lab.directory / name
         pages.mkdir()
         (pages / "index.html").write_text(name)
@@ -205,7 +208,7 @@ class Site:
             "listeners", "listener", protocol_port=80, default_pool_id=self.pool, **http
         )
         self.members = f"pools/{self.pool}/members"
-        self.add(self.members, "member", address=MEMBER, protocol_port=port)
+        self.add(self.members, "member", address=member, protocol_port=port)
         check = {"type": "HTTP", "delay": 2, "timeout": 2, "max_retries": 1}
         self.add("healthmonitors", "healthmonitor", pool_id=self.pool, **check)
 
@@ -236,7 +239,10 @@ class Site:
 
 @pytest.fixture(scope="module")
 def sites(cloud: Cloud) -> list[Site]:
-    return [Site(cloud, "red", 8081), Site(cloud, "blue", 8082)]
+    return [
+        Site(cloud, "red", MEMBER, 8081),
+        Site(cloud, "blue", f"{PROVIDER_NETWORK}.101", 8082),
+    ]
 
 
 def test_each_project_gets_traffic_and_sees_only_its_load_balancer(sites) -> None:
@@ -275,6 +281,51 @@ def test_project_cannot_publish_a_management_address(cloud, sites) -> None:
     for address in (site.address, f"{PROVIDER_NETWORK}.1"):
         for host in (cloud.lab.client, cloud.controllers[0]):
             assert not _can_connect(host, address, 5000)
+    client, management = cloud.lab.client, CONTROLLERS["control1"]
+    route = [management, "via", f"{PROVIDER_NETWORK}.1"]
+    assert _can_connect(client, management, 7447)
+    client.run(["ip", "route", "add", *route])
+    try:
+        assert not _can_connect(client, management, 7447)
+    finally:
+        client.run(["ip", "route", "delete", *route])
+
+
+def test_project_cannot_use_the_member_of_another(cloud, sites) -> None:
+    red, blue = sites
+    api, unused = blue.tenant.api, f"{PROVIDER_NETWORK}.110"
+    network = api.create("network", "/v2.0/networks", "network", name="overlapping")
+    api.create(
+        *("network", "/v2.0/subnets", "subnet"),
+        network_id=network,
+        ip_version=4,
+        cidr=f"{PROVIDER_NETWORK}.0/24",
+    )
+    for address in (red.member, unused):
+        fixed = [{"ip_address": address}]
+        api.create(
+            "network", "/v2.0/ports", "port", network_id=network, fixed_ips=fixed
+        )
+        for key in ("address", "monitor_address"):
+            fields = {"address": blue.member, "protocol_port": 8081, key: address}
+            with pytest.raises(RequestError, match="neither a port of this project"):
+                blue.tenant.create(blue.members, "member", **fields)
+
+    port = blue.tenant.add_guest(unused)
+    member = blue.add(blue.members, "member", address=unused, protocol_port=8081)
+
+    def pages() -> set[str]:
+        return {blue.get() for _ in range(4)}
+
+    cloud.eventually("both members", lambda: pages() == {"red", "blue"}, 60)
+    api.request("DELETE", "network", f"/v2.0/ports/{port}")
+    cloud.eventually("the suspension", lambda: pages() == {"blue"}, 60)
+    path = f"{blue.members}/{member}"
+    cloud.eventually(
+        "ERROR", lambda: blue.show(path)["operating_status"] == "ERROR", 60
+    )
+    blue.tenant.request("DELETE", path)
+    blue.await_online()
 
 
 def test_tenant_network_is_refused_and_leaves_no_port(sites) -> None:
@@ -337,7 +388,8 @@ def test_certificate_and_policy_work_and_are_removed(cloud, sites) -> None:
 def test_one_request_creates_all_kinds_and_each_can_change(cloud, sites) -> None:
     tenant = Tenant(cloud, "green")
     pool = {"name": "a", "protocol": "HTTP", "lb_algorithm": "ROUND_ROBIN"}
-    pool["members"] = [{"address": MEMBER, "protocol_port": 8082}]
+    tenant.add_guest(own := f"{PROVIDER_NETWORK}.102")
+    pool["members"] = [{"address": own, "protocol_port": 8082}]
     pool["healthmonitor"] = {"type": "TCP", "delay": 2, "timeout": 2, "max_retries": 1}
     rule = {"type": "HEADER", "key": "X", "compare_type": "EQUAL_TO", "value": "1"}
     listener = {"protocol": "HTTP", "protocol_port": 80, "default_pool": pool}
@@ -435,5 +487,6 @@ def test_failover_moves_the_address_and_deletion_frees_all(cloud, sites) -> None
     site.tenant.request("DELETE", f"loadbalancers/{site.id}?cascade=true")
     assert site.tenant.settle() == []
     assert name not in str(cloud.status()["resources"])
-    assert site.tenant.api.request("GET", "network", "/v2.0/ports")["ports"] == []
+    ports = site.tenant.api.request("GET", "network", "/v2.0/ports")["ports"]
+    assert [each["fixed_ips"][0]["ip_address"] for each in ports] == [site.member]
     assert (site.get(), other.get()) == ("", other.name)

@@ -2,23 +2,34 @@
 
 import asyncio
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 from typing import Literal, TypedDict
 
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
+    RequestRefusedError,
     not_finalized,
     request_error,
     usage_error,
 )
 from clusterd.api.lbaas import kinds
 from clusterd.api.lbaas.commit import checked_command, commit_edit, new_editor
-from clusterd.api.lbaas.consistency import secrets_of
+from clusterd.api.lbaas.consistency import conflict, secrets_of
 from clusterd.api.lbaas.edits import Edit, Editor
 from clusterd.api.lbaas.live import current_state, listener_statistics, live_document
+from clusterd.api.lbaas.lookup import find
 from clusterd.api.lbaas.objects import ObjectTree
+from clusterd.api.lbaas.ownership import (
+    Ports,
+    follow_ports,
+    irregular_members,
+    parse_ports,
+    watched_addresses,
+)
 from clusterd.api.lbaas.provided import (
     Upload,
+    address_claims,
     build,
     parse_objects,
     provided_trees,
@@ -33,7 +44,7 @@ from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import UUID
 from clusterd.model.user import Role
 from clusterd.net.errors import CertificateError
-from clusterd.state.formats import FORMAT_3
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers.api_records import refuse_over_limit
 
 methods = MethodGroup("Octavia provider driver")
@@ -50,6 +61,7 @@ class ProvidedDocument(TypedDict):
     operating_statuses: dict[str, str]
     statistics: dict[str, dict[str, int]]
     has_holder: bool
+    watched_addresses: list[str]
 
 
 _Report = dict[Literal["loadbalancers"], list[ProvidedDocument]]
@@ -61,9 +73,11 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
 
     `operating_statuses` is by object id, and `statistics` by listener id. `revision`
     changes with every change of the objects. `has_holder` tells whether a node has the
-    address. All methods of this section need quorum.
+    address. `watched_addresses` are those that `provider-ports` needs. All methods of
+    this section need quorum.
     """
     state = current_state(context)
+    settings = state.configuration.api_settings
 
     async def describe(tree: ObjectTree) -> ProvidedDocument:
         assert tree.record is not None, "the API owns it"
@@ -78,6 +92,9 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
             "operating_statuses": operating_statuses(tree, live),
             "statistics": listener_statistics(tree, live),
             "has_holder": live is not None and live["holder"] is not None,
+            "watched_addresses": watched_addresses(settings, tree)
+            if state.format >= FORMAT_4
+            else [],
         }
 
     trees = [each for each in provided_trees(state) if id_ in (None, each.root.id)]
@@ -111,6 +128,8 @@ async def put(context: RequestContext, *, objects: Json) -> _Report:
     comes first, a parent before its parts, and policies by position. An object whose
     `attributes` are null stays as it is stored, if it is. A certificate reference holds
     the PEM text, which is stored as a secret. A repeated request changes nothing.
+    If a member has `ports`, as in `provider-ports`, its new addresses must be ports of
+    the load balancer's project or lie in `shared-networks`.
     """
     identifier = parse_objects(objects)[0].id
     while missing := await context.isolated(_store, objects):
@@ -118,6 +137,51 @@ async def put(context: RequestContext, *, objects: Json) -> _Report:
             await commit_secret(context, name, value)
     await _delete_unused_secrets(context, identifier)
     return await context.isolated(_report, identifier)
+
+
+@_provider("provider-ports", Role.ADMIN, witness_may_not=_EDIT, is_isolated=True)
+async def set_ports(
+    context: RequestContext, *, ports: Json
+) -> dict[Literal["members"], dict[str, str]]:
+    """Suspend the members whose Neutron ports are gone or replaced; resume the others.
+
+    `ports` is `{ADDRESS: {SUBNET_ID: PROJECT_ID}}`, with `{}` for an address without a
+    port. The result describes, by id, each member that would be refused as a new one.
+    """
+    known, editor = parse_ports(ports), new_editor(context)
+    if editor.state.format < FORMAT_4:
+        return {"members": {}}
+    settings = editor.state.configuration.api_settings
+    found: dict[str, str] = {}
+    errors = []
+    for tree in provided_trees(editor.state):
+        followed = _followed(editor, tree, known)
+        found |= irregular_members(settings, followed)
+        try:
+            if followed != tree:
+                await commit_edit(context, partial(_follow, tree.root.id, known))
+        except RequestRefusedError as error:  # It must not block other tenants.
+            errors.append(error)
+    if errors:
+        raise errors[0]
+    return {"members": found}
+
+
+def _followed(editor: Editor, tree: ObjectTree, ports: Ports) -> ObjectTree:
+    # An account that has lost its role gets no error, but sees no tenant's port.
+    addresses = (each.root["vip_address"] for each in provided_trees(editor.state))
+    is_complete = any(map(ports.get, addresses))
+    settings, claims = editor.state.configuration.api_settings, address_claims(editor)
+    return follow_ports(settings, tree, ports, claims, is_complete=is_complete)
+
+
+def _follow(identifier: str, ports: Ports, editor: Editor) -> Edit:
+    tree = find(editor.state, kinds.LOAD_BALANCER, identifier)[0]
+    if tree.record is None or tree.record.deleted_address:
+        raise conflict(f"load balancer {identifier} is being deleted")
+    tree = _followed(editor, tree, ports)
+    root = replace(tree.root, updated_wall=editor.wall)
+    return Edit(tree.put(root), root, "updated after a change of Neutron ports")
 
 
 @_provider("provider-delete", Role.ADMIN, witness_may_not=_EDIT)

@@ -80,7 +80,8 @@ def _peers_port(name: str, current: Configuration, taken: Collection[str]) -> in
 
 
 def _enabled(tree: ObjectTree, parent: Item, kind: Kind) -> list[Item]:
-    return [each for each in tree.children(parent, kind) if each["admin_state_up"]]
+    parts = tree.children(parent, kind)
+    return [each for each in parts if each["admin_state_up"] and not each.is_suspended]
 
 
 def _listener(tree: ObjectTree, item: Item) -> Listener:

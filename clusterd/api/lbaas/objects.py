@@ -52,6 +52,8 @@ class Item:
     declared_key: str = ""
     created_wall: float = 0.0
     updated_wall: float = 0.0
+    owners: tuple[tuple[str, str], ...] = ()
+    is_suspended: bool = False
 
     def __getitem__(self, name: str) -> Any:  # JSON.
         """Return an attribute."""
@@ -153,6 +155,8 @@ def _stored(item: Item) -> ApiObject:
         attributes=json.dumps(own, separators=(",", ":"), sort_keys=True),
         created_wall=item.created_wall,
         updated_wall=item.updated_wall,
+        owners=item.owners,
+        is_suspended=item.is_suspended,
     )
 
 
@@ -167,6 +171,8 @@ def stored_tree(record: ApiBalancer) -> ObjectTree:
             attributes=json.loads(each.attributes),
             created_wall=each.created_wall,
             updated_wall=each.updated_wall,
+            owners=each.owners,
+            is_suspended=each.is_suspended,
         )
         for each in record.objects
     )

@@ -23,10 +23,17 @@ from clusterd.api.lbaas.fields import (
 from clusterd.api.lbaas.kinds import KINDS, Kind
 from clusterd.api.lbaas.lookup import all_trees
 from clusterd.api.lbaas.objects import NAME_PREFIXES, Item, ObjectTree, not_found
+from clusterd.api.lbaas.ownership import (
+    Ports,
+    admit_member,
+    member_addresses,
+    parse_ports,
+)
 from clusterd.api.lbaas.subnets import is_host
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import UUID, ApiBalancer
 from clusterd.model.names import ResourceName
+from clusterd.state.formats import FORMAT_4
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX, taken_claims
 from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
@@ -46,6 +53,8 @@ class Given:
     id: str
     parent: str
     attributes: Attributes | None
+    ports: Ports | None = None
+    """None if the provider is of 0.3.0, and does not look them up."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,9 +82,14 @@ def _parse_object(value: object) -> Given:
             "id": str(identifier),
             "parent": str(parent),
             "attributes": dict() | None as attributes,
+            **more,
         } if kind in KINDS and UUID.fullmatch(identifier):
             return Given(
-                kind=KINDS[kind], id=identifier, parent=parent, attributes=attributes
+                kind=KINDS[kind],
+                id=identifier,
+                parent=parent,
+                attributes=attributes,
+                ports=parse_ports(more["ports"]) if "ports" in more else None,
             )
     raise usage_error(
         "each object needs `kind`, a UUID as `id`, `parent`, `attributes`"
@@ -125,10 +139,16 @@ def build(
         old.record if old else ApiBalancer(name=name, objects=()),
     )
     _check_structure(editor.state, tree)
+    settings, project = editor.state.configuration.api_settings, tree.root["project_id"]
+    ports = {e.id: e.ports for e in given if e.kind is kinds.MEMBER}
+    admitted = []
     for item in tree.items:
         changed = changed_attributes(known.get(item.id), item)
         _check_addresses(editor, tree, item, changed)
         editor.check_item(tree, item, changed)
+        if editor.state.format >= FORMAT_4 and (own := ports.get(item.id)) is not None:
+            admitted.append(admit_member(settings, project, item, changed, own))
+    tree = tree.put(*admitted)
     check_tree(tree)
     if old is None or tree.stored() != old.stored():
         tree = tree.put(replace(tree.root, updated_wall=editor.wall))
@@ -190,7 +210,8 @@ def _item(given: Given, body: Attributes, before: Item | None, wall: float) -> I
     for key in changed:
         if fields[key].is_immutable:
             raise usage_error(f"`{key}` cannot be changed after creation")
-    return item if changed else before
+    kept = replace(item, owners=before.owners, is_suspended=before.is_suspended)
+    return kept if changed else before
 
 
 def _without_deleted_pool(item: Item, ids: Collection[str]) -> Item:
@@ -236,7 +257,7 @@ def _check_addresses(
         # The proxy would reach every service of the node through its own address.
         if (ip := changed.get(key)) and (
             canonical_ip(ip) == tree.root["vip_address"]
-            or f"address {canonical_ip(ip)}" in _claims(editor)
+            or f"address {canonical_ip(ip)}" in address_claims(editor)
         ):
             raise usage_error(f"`{key}` {ip} belongs to a load balancer or its hosts")
 
@@ -246,21 +267,20 @@ def _check_virtual_ip(editor: Editor, tree: ObjectTree) -> None:
     _subnet(editor.state, tree.root["vip_subnet_id"], ip)
     if ip is None:
         return
-    members = (
-        canonical_ip(each[key] or "")
+    if any(
+        ip in member_addresses(each)
         for other in provided_trees(editor.state)
         for each in other.items
-        if each.kind is kinds.MEMBER
-        for key in kinds.MEMBER_ADDRESS_KEYS
-    )
-    if ip in members:
+        if each.kind is kinds.MEMBER and not each.is_suspended
+    ):
         raise conflict(f"{ip} is the address of a member; choose another")
     own = {f"address {ip}", f"name {tree.name}", f"name {tree.name}-proxy"}
-    if clashes := own & _claims(editor):
+    if clashes := own & address_claims(editor):
         raise conflict(f"{min(clashes)} is already in use")
 
 
-def _claims(editor: Editor) -> set[str]:
+def address_claims(editor: Editor) -> set[str]:
+    """Return the claims of the configuration and of the nodes' cluster links."""
     nodes = {f"address {each}" for each in editor.node_addresses}
     return taken_claims(editor.state, ResourceName("")) | nodes
 

@@ -67,6 +67,8 @@ def operating_statuses(
         for each in members:
             server = servers.get((pool.key, each.key))
             found[each.id] = _member_status(server, is_checked=is_checked)
+            if each.is_suspended and each["admin_state_up"]:
+                found[each.id] = "ERROR"
         found[pool.id] = _combined(found[each.id] for each in members)
         if found[pool.id] == "DEGRADED" and pool.key in by_role:
             found[pool.id] = "ONLINE"

@@ -22,6 +22,7 @@ def read_api_settings(root: MappingReader) -> BalancerApiSettings | None:
         member_networks=entry.parsed_list(
             "member-networks", read_network, "list at least one network, or remove it"
         ),
+        shared_networks=entry.parsed_list("shared-networks", read_network),
         secrets=entry.parsed_list("secrets", read_secret),
         ports=entry.parsed_list("ports", _read_ports, "remove `ports` to allow all"),
         max_connections=entry.maybe_integer("max-connections"),

@@ -93,6 +93,7 @@ def api_entries(settings: BalancerApiSettings) -> Entries:
         *_nested("networks", networks),
         *_nested("neutron-subnets", subnets),
         *_listed("member-networks", settings.member_networks),
+        *_listed("shared-networks", settings.shared_networks),
         *_listed("ports", settings.port_texts),
         *([("max-connections", str(cap))] if (cap := settings.max_connections) else []),
         *secrets,

@@ -9,6 +9,7 @@ from clusterd.web.octavia.schemas import operation, wrapped
 
 router = APIRouter(prefix="/v2/provider", default_response_class=Response)
 _OBJECTS = wrapped("objects", {"type": "object"}, is_list=True)
+_PORTS = wrapped("ports", {"type": "object"})
 _REPORT = wrapped("loadbalancers", {"type": "object"}, is_list=True)
 
 
@@ -30,6 +31,13 @@ async def put(request: Request, caller: Admin) -> Response:
     """Create or replace a load balancer."""
     params = {"objects": await unwrap(request, "objects")}
     return respond(await caller.call("provider-put", params, SECONDS))
+
+
+@router.put("/ports", openapi_extra=operation("", 200, {"type": "object"}, _PORTS))
+async def set_ports(request: Request, caller: Admin) -> Response:
+    """Suspend or resume members according to their Neutron ports."""
+    params = {"ports": await unwrap(request, "ports")}
+    return respond(await caller.call("provider-ports", params, SECONDS))
 
 
 @router.delete(

@@ -56,6 +56,7 @@ class Cloud(Cluster):
         self.api = OpenStack(lab.client)
         self.subnet = _NO_SUBNET
         """The ID of the provider subnet."""
+        self._network = ""
         self._image = ""
 
     @property
@@ -185,6 +186,15 @@ class Cloud(Cluster):
         )
         return created
 
+    def create_port(self, address: str, **fields: str) -> str:
+        """Create a port on the provider network as the administrator; return its ID."""
+        return self.api.create(
+            *("network", "/v2.0/ports", "port"),
+            network_id=self._network,
+            fixed_ips=[{"ip_address": address}],
+            **fields,
+        )
+
     def delete_servers(self) -> None:
         """Delete all instances."""
         for each in self.api.nova("GET", "/servers")["servers"]:
@@ -234,20 +244,22 @@ class Cloud(Cluster):
             "provider:network_type": "flat",
             "provider:physical_network": "provider",
         }
-        network = self.api.create(
+        self._network = self.api.create(
             "network", "/v2.0/networks", "network", name="provider", shared=True, **flat
         )
         pool = {"start": f"{PROVIDER_NETWORK}.64", "end": f"{PROVIDER_NETWORK}.95"}
         self.subnet = self.api.create(
             *("network", "/v2.0/subnets", "subnet"),
             name="provider",
-            network_id=network,
+            network_id=self._network,
             ip_version=4,
             cidr=f"{PROVIDER_NETWORK}.0/24",
             allocation_pools=[pool],
             gateway_ip=None,
             enable_dhcp=False,
         )
+        for host in self.controllers:
+            self.create_port(host.second_address, name=host.name)
 
 
 def _install_clusterd(host: ImageHost) -> None:

@@ -27,9 +27,19 @@ class Tenant:
             )
             path = f"/v3/projects/{project}/users/{user}/roles/{role}"
             admin.request("PUT", "identity", path)
+        self._project = project
         self.api = OpenStack(cloud.lab.client, user=name)
         self.api.timeout = 60.0
         self.api.log_in()
+
+    def add_guest(self, address: str) -> str:
+        """Give the project a port, and the client its address; return the port's ID."""
+        cloud = self._cloud
+        assert cloud.lab.client is not None
+        cloud.lab.client.run(
+            ["ip", "address", "replace", f"{address}/24", "dev", "eth1"]
+        )
+        return cloud.create_port(address, project_id=self._project)
 
     def request(self, method: str, path: str, body: object = None) -> Document:
         """Send a request to Octavia. Raises RequestError."""

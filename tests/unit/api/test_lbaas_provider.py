@@ -7,7 +7,8 @@ import pytest
 
 from clusterd.config.loader import load
 from clusterd.config.writer import write
-from clusterd.state.command import Finalize
+from clusterd.model.user import Role, TokenKind, TokenScope, UserToken
+from clusterd.state.command import AddUserToken, Finalize
 from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers.format_2 import format_3_users
 from tests.fakes.lbaas import SETTINGS, Lbaas, backend_with
@@ -136,6 +137,61 @@ def test_provider_needs_the_finalized_upgrade(api):
     assert format_3_users(configuration) == ["`load-balancer-api`"]
 
 
+def test_any_project_may_have_members_in_a_shared_network(api):
+    objects = [*TREE, _object("member", OTHER, POOL, **MEMBER)]
+    ports = {MEMBER["address"]: {SUBNET: "other"}}
+    objects[-1]["ports"] = ports
+    assert "neither a port of" in api.fault("provider-put", objects=objects).text
+
+    shared = f"{ALL_SETTINGS}  shared-networks: [198.51.100.96/28]\n"
+    api.call("config-apply", text=shared)
+    (report,) = api.call("provider-put", objects=objects)["loadbalancers"]
+    assert report["watched_addresses"] == ["198.51.100.65"]
+    assert api.call("provider-ports", ports=ports) == {"members": {}}
+
+    api.call("config-apply", text=ALL_SETTINGS)
+    assert "it stays" in api.call("provider-ports", ports=ports)["members"][OTHER]
+    assert MEMBER["address"] in api.haproxy(ROOT)
+
+
+@pytest.mark.parametrize("ports", [[], {"a": []}, {"a": {"b": 1}}, {"a": {"b": "\n"}}])
+def test_malformed_ports_are_refused(api, ports):
+    assert "`ports` must be" in api.fault("provider-ports", ports=ports).text
+
+
+def test_status_warns_before_and_after_the_token_expires(api):
+    def warnings():
+        found = api.call("status")["problems"]
+        return [each["text"] for each in found if each["kind"] == "provider-token"]
+
+    def issue(scope, days):
+        wall = api.backend.wall
+        token = UserToken(
+            digest=uuid.uuid4().hex,
+            kind=TokenKind.API,
+            user="octavia",
+            role=Role.ADMIN,
+            scope=scope,
+            since_wall=wall,
+            expires_wall=wall + days * 86_400,
+        )
+        api.backend.commit(AddUserToken(token=token))
+
+    assert warnings() == []
+    api.call("provider-put", objects=TREE)
+    assert "no valid token" in warnings()[0]
+    issue(TokenScope.ALL, 900)
+    issue(TokenScope.LOAD_BALANCERS, 90)
+    assert warnings() == []
+
+    api.backend.wall += 77 * 86_400
+    assert "expires within 14 days" in warnings()[0]
+    api.backend.wall += 14 * 86_400
+    assert "no valid token" in warnings()[0]
+    issue(TokenScope.LOAD_BALANCERS, 90)
+    assert warnings() == []
+
+
 def _listener(limit):
     fields = {"protocol": "TCP", "protocol_port": 80, "connection_limit": limit}
     return _object("listener", OTHER, ROOT, **fields)
@@ -174,7 +230,8 @@ def test_connection_cap_begins_when_the_upgrade_is_finalized(api):
 
 
 def test_settings_survive_an_export():
-    api = Lbaas(backend_with(f"{ALL_SETTINGS}  max-connections: 1000\n"))
+    more = "  max-connections: 1000\n  shared-networks: [198.51.100.96/28]\n"
+    api = Lbaas(backend_with(ALL_SETTINGS + more))
     configuration = api.backend.replicated.configuration
 
     again = load(write(configuration), file="f", metadata=None).configuration

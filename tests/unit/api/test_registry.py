@@ -43,7 +43,7 @@ ROLES = {
         target-role timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke
         lbaas-create lbaas-delete lbaas-set-members lbaas-update
-        provider-check provider-delete provider-put
+        provider-check provider-delete provider-ports provider-put
     """,
 }
 """Pinned independently of the handlers, so that no role changes by accident."""
@@ -58,6 +58,7 @@ WEB = {
         lb-drain lb-enable lb-list lb-show logout whoami lbaas-create lbaas-delete
         lbaas-failover lbaas-list lbaas-set-members lbaas-show lbaas-stats lbaas-status
         lbaas-update provider-check provider-delete provider-put provider-report
+        provider-ports
     """,
 }
 """The methods that the web process can reach."""
@@ -151,5 +152,6 @@ def test_methods_that_parse_or_plan_are_isolated() -> None:
     costly = {name for name in METHODS if name.startswith("lbaas-")}
     costly |= {"config-validate", "config-diff", "config-apply", "plan", "target-role"}
     costly |= {"lb-render", "lb-export", "provider-check", "provider-report"}
+    costly.add("provider-ports")
 
     assert {name for name, each in METHODS.items() if each.is_isolated} == costly

@@ -5,20 +5,25 @@ import threading
 import uuid
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from importlib.metadata import entry_points
 
 import pytest
-from octavia_lib.api.drivers import exceptions
+from octavia_lib.api.drivers import data_models, exceptions
 
 from clusterd.model.user import Role, TokenScope
 from clusterd.octavia_provider import agent as agent_module
 from clusterd.octavia_provider.agent import READ_ATTEMPTS, REPORT_INTERVAL, Agent
 from clusterd.octavia_provider.cluster import ClusterClient
 from clusterd.octavia_provider.driver import Driver
+from clusterd.octavia_provider.neutron import Neutron
 from clusterd.octavia_provider.records import Records
+from clusterd.state.command import Finalize
+from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers import api_records
 from tests.agents.certificates import certificate
 from tests.fakes.lbaas import Lbaas, backend_with
+from tests.fakes.neutron import FakeNeutron
 from tests.fakes.octavia import FakeOctavia
 from tests.fakes.web_site import serve_site
 
@@ -30,6 +35,7 @@ load-balancer-api:
   ports: [80, 443]
 """
 MEMBER = {"address": "198.51.100.100", "protocol_port": 8080}
+FOREIGN, UNUSED = "198.51.100.101", "198.51.100.102"
 
 
 class AcceptingDriver:
@@ -43,10 +49,14 @@ class Rig:
         self.token = directory / "token"
         self.restore_access()
         self.client = ClusterClient([site.url], self.token, None, 60.0)
-        self.octavia = FakeOctavia(directory / "octavia.db", Driver(self.client))
+        self.neutron = FakeNeutron()
+        for each in ("198.51.100.65", MEMBER["address"]):
+            self.neutron.create("red", SUBNET, each)
+        ports = Neutron(self.neutron.get)
+        self.octavia = FakeOctavia(directory / "octavia.db", Driver(self.client, ports))
         self.records = Records(self.octavia.url)
         self.spawn = lambda job: job()
-        parts = (self.client, self.records, self.octavia)
+        parts = (self.client, self.records, self.octavia, ports)
         self.agent = Agent(*parts, lambda: self.now, lambda job: self.spawn(job))  # noqa: PLW0108
         self.balancer = self.add(
             "loadbalancer", vip_subnet_id=SUBNET, vip_address="198.51.100.65"
@@ -172,6 +182,114 @@ def test_objects_reach_haproxy_and_statuses_come_back(rig):
 def test_driver_refuses_a_member_with_the_reason(rig, fields, reason):
     with pytest.raises(exceptions.UnsupportedOptionError, match=reason):
         rig.octavia.create("member", rig.pool, **MEMBER | {"protocol_port": 1} | fields)
+
+
+def test_member_must_be_a_port_of_the_project_on_the_provider_subnet(rig):
+    rig.neutron.create("blue", SUBNET, FOREIGN)
+    for _ in range(3):  # The project's own networks, on several pages.
+        for each in (FOREIGN, UNUSED, MEMBER["address"]):
+            rig.neutron.create("red", str(uuid.uuid4()), each)
+    refused = partial(
+        pytest.raises, exceptions.UnsupportedOptionError, match="neither a port of"
+    )
+
+    for address in (FOREIGN, UNUSED):
+        fields = {"address": address, "protocol_port": 1}
+        with refused():
+            rig.octavia.create("member", rig.pool, **fields)
+        with refused():
+            rig.octavia.update(rig.member, monitor_address=address)
+        batch = [data_models.Member(member_id=str(uuid.uuid4()), **fields)]
+        with refused():
+            rig.octavia.driver.member_batch_update(rig.pool, batch)
+    rig.add("member", rig.pool, **MEMBER | {"protocol_port": 8081})
+
+    rig.lose_access()
+    unchecked = rig.octavia.create("member", rig.pool, address=FOREIGN, protocol_port=1)
+    rig.restore_access()
+    rig.run()
+    assert rig.provisioning(unchecked) == "ERROR"
+    assert FOREIGN not in rig.haproxy
+
+
+def test_member_is_suspended_while_its_project_lacks_the_port(rig, caplog):
+    address = MEMBER["address"]
+    rig.neutron.delete(address)
+    rig.run()
+    assert address not in rig.haproxy
+    assert rig.octavia.statuses(rig.member) == ("ACTIVE", "ERROR")
+    assert caplog.text.count("is suspended") == 1
+
+    rig.neutron.create("blue", SUBNET, address)
+    rig.octavia.update(rig.member, weight=7)
+    rig.run(1)
+    assert address not in rig.haproxy
+    rig.run()
+
+    rig.neutron.delete(address)
+    rig.neutron.create("red", SUBNET, address)
+    rig.run()
+    assert address in rig.haproxy
+    assert rig.octavia.statuses(rig.member) == ("ACTIVE", "NO_MONITOR")
+
+    # It does not block the address, nor reach the load balancer that gets it.
+    rig.neutron.delete(address)
+    rig.run()
+    rig.neutron.create("red", SUBNET, address)
+    rig.octavia.create("loadbalancer", vip_subnet_id=SUBNET, vip_address=address)
+    rig.run()
+    assert len(rig.client.reports()) == 2
+    assert address not in rig.haproxy
+
+
+def test_tenant_cannot_keep_an_address_by_breaking_its_load_balancer(rig):
+    rig.neutron.create("red", SUBNET, FOREIGN)
+    rig.add("healthmonitor", rig.pool, type="TCP", delay=2, timeout=1, max_retries=1)
+    rig.octavia.update(rig.member, monitor_address=FOREIGN)
+    rig.run()
+    assert FOREIGN in rig.haproxy
+
+    rig.octavia.is_readable = False
+    rig.octavia.update(rig.member, weight=2)
+    for each in ("198.51.100.65", FOREIGN):
+        rig.neutron.delete(each)
+    rig.neutron.create("blue", SUBNET, FOREIGN)
+    rig.run(1)
+
+    assert FOREIGN not in rig.haproxy
+
+
+def test_members_keep_serving_while_neutron_is_down_or_shows_no_port(rig):
+    rig.neutron.is_up = False
+    with pytest.raises(exceptions.UnsupportedOptionError, match="try again later"):
+        rig.octavia.create("member", rig.pool, **MEMBER | {"protocol_port": 1})
+    rig.octavia.update(rig.member, weight=77)
+    rig.run()
+    assert "weight 77" in rig.haproxy
+
+    rig.neutron.is_up, rig.neutron.ports = True, []
+    rig.run()
+    assert "weight 77" in rig.haproxy
+
+
+def test_earlier_members_serve_until_their_address_changes_its_owner(rig, caplog):
+    rig.restore(replace(rig.state, format=FORMAT_3))
+    rig.neutron.create("blue", SUBNET, FOREIGN)
+    for each in (FOREIGN, UNUSED):
+        rig.add("member", rig.pool, address=each, protocol_port=1)
+    assert sum(bool(each.owners) for each in rig.state.api_balancers[0].objects) == 1
+
+    finalize = Finalize(format=FORMAT_4, version="0.4.0")
+    rig.site.on_loop(lambda: rig.site.backend.commit(finalize))
+    rig.run()
+    assert FOREIGN in rig.haproxy
+    assert UNUSED in rig.haproxy
+    assert caplog.text.count("not known as a port of its project") == 2
+
+    rig.neutron.create("green", SUBNET, UNUSED)
+    rig.run()
+    assert FOREIGN in rig.haproxy
+    assert UNUSED not in rig.haproxy
 
 
 def test_driver_refuses_what_the_cluster_does_not_offer(rig):

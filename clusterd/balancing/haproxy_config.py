@@ -7,8 +7,6 @@ from clusterd.balancing.site import VERSION_VARIABLE, Site
 from clusterd.balancing.syntax import duration, host, identifier, quote
 from clusterd.model.proxy import ProxyServer, ProxySpec
 
-_DESCRIPTORS = 65536
-"""HAProxy derives `maxconn` from the lower of this and the hard limit of open files."""
 _RELOADS_MAX = 50
 """Reloads that an old worker survives. HAProxy has this default only from 3.3 on."""
 
@@ -44,10 +42,10 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
     if site.account is not None:
         file.add(f"uid {site.account[0]}")
         file.add(f"gid {site.account[1]}")
+    # HAProxy derives `maxconn` from the lower of this and the hard limit of open files.
     # A connection takes two descriptors.
-    declared = 2 * sum(each.max_connections for each in balancer.listeners)
-    most = 2 * spec.connection_cap or 2**30
-    file.add(f"fd-hard-limit {min(_DESCRIPTORS + declared, most)}")
+    connections = spec.connection_cap or balancer.connection_budget
+    file.add(f"fd-hard-limit {min(2 * connections, 2**30)}")
     file.add(f"mworker-max-reloads {_RELOADS_MAX}")
     if site.hard_stop_after:
         file.add(f"hard-stop-after {duration(site.hard_stop_after)}")

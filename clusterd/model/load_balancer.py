@@ -329,6 +329,11 @@ class LoadBalancer:
         return {name for each in uses for name, _ in each}
 
     @property
+    def connection_budget(self) -> int:
+        """The concurrent connections for which its proxy is sized, unless capped."""
+        return 32_768 + sum(each.max_connections for each in self.listeners)
+
+    @property
     def has_cookies(self) -> bool:
         """Whether a pool has `cookie` persistence."""
         return any(each.persistence is Persistence.COOKIE for each in self.pools)

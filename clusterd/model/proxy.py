@@ -57,7 +57,7 @@ class ProxySpec:
     cookie_key: str = ""
     """`BalancerState.cookie_key`; if empty, it is derived from the peer certificate."""
     connection_cap: int = 0
-    """The operator's limit for all listeners together; 0 if there is none."""
+    """The operator's limit, if it is below `balancer.connection_budget`, or 0."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -70,17 +70,17 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
         servers=tuple(servers),
         peers={each.name: _first_link(each) for each in hosts if not each.is_witness},
         cookie_key=known.cookie_key,
-        connection_cap=connection_cap(state, balancer.name),
+        connection_cap=connection_cap(state, balancer),
     )
 
 
-def connection_cap(state: Replicated, name: ResourceName) -> int:
-    """Return the cap on the connections of a load balancer of the API, or else 0."""
-    if state.format >= FORMAT_4 and any(
-        each.name == name and not each.deleted_address for each in state.api_balancers
-    ):
-        return state.configuration.api_settings.connection_cap
-    return 0
+def connection_cap(state: Replicated, balancer: LoadBalancer) -> int:
+    """Return the cap on a load balancer of the API; 0 if it would use fewer anyway."""
+    cap = state.configuration.api_settings.connection_cap
+    if state.format < FORMAT_4 or cap >= balancer.connection_budget:
+        return 0
+    owned = (each.name for each in state.api_balancers if not each.deleted_address)
+    return cap if balancer.name in owned else 0
 
 
 def pool_servers(

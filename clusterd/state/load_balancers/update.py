@@ -92,7 +92,7 @@ def _follow(
     if is_configured:
         known = _after_configure(before, state, index, known)
     if (is_configured or state.format != before.format) and (
-        connection_cap(state, known.name) != connection_cap(before, known.name)
+        connection_cap(state, index.balancer) != connection_cap(before, index.balancer)
     ):
         known = replace(known, revision=state.index, version=state.version)
     has_new_attributes = state.status.attributes is not before.status.attributes

@@ -1,4 +1,4 @@
-"""List and abort the TCP sockets of a local address, as `ss` and `ss --kill` do.
+"""List and abort TCP sockets, as `ss` and `ss --kill` do.
 
 Sources: sock_diag(7), linux/inet_diag.h, `struct tcp_info` in linux/tcp.h.
 """
@@ -12,7 +12,7 @@ from clusterd.netlink.route import family_of
 
 SYN_SENT, SYN_RECV = 2, 3
 _ESTABLISHED, _FIN_WAIT1 = 1, 4
-_CLOSE_WAIT, _LAST_ACK, _CLOSING = 8, 9, 11
+_CLOSE_WAIT, _LAST_ACK, _LISTEN, _CLOSING = 8, 9, 10, 11
 _SENDING = (
     _ESTABLISHED,
     SYN_SENT,
@@ -26,11 +26,12 @@ _SENDING = (
 
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY, _SOCK_DESTROY = 20, 21
-_INET_DIAG_INFO = 2
+_INET_DIAG_INFO, _INET_DIAG_SKV6ONLY = 2, 11
 _RETRANSMIT_TIMER = 1
 _REQUEST = struct.Struct("=BBBxI")
 _ID_BYTES = 48
 _MESSAGE = struct.Struct(f"=BBBB{_ID_BYTES}s4xII8x")
+_INTERFACE_AND_INODE = struct.Struct("=40xI24xI")
 _LAST_DATA = struct.Struct("=44xI4xI")
 _IPV4_MAPPED = bytes(10) + b"\xff\xff"
 
@@ -56,6 +57,16 @@ class TcpSocket:
         self.silent_for: float = min(_LAST_DATA.unpack_from(info)) / 1000 if info else 0
 
 
+class TcpListener:
+    """A listening socket. `ip` is packed; `interface` is 0 if it accepts on all."""
+
+    def __init__(self, ip: bytes, port: int, interface: int, inode: int) -> None:
+        self.ip = ip
+        self.port = port
+        self.interface = interface
+        self.inode = inode
+
+
 class TcpSockets:
     """The TCP sockets of this network namespace. Methods raise OSError."""
 
@@ -74,6 +85,20 @@ class TcpSockets:
         request = _request(family or family_of(ip), bytes(_ID_BYTES))
         bodies = self._netlink.dump(_SOCK_DIAG_BY_FAMILY, request, containing=ip)
         return [each for each in map(TcpSocket, bodies) if each.ip == ip]
+
+    def listeners(self) -> list[TcpListener]:
+        """Return the listening sockets; a dual-stack one once for each family."""
+        found = []
+        for family in (_socket.AF_INET, _socket.AF_INET6):
+            request = _REQUEST.pack(family, _socket.IPPROTO_TCP, 0, 1 << _LISTEN)
+            request += bytes(_ID_BYTES)
+            for body in self._netlink.dump(_SOCK_DIAG_BY_FAMILY, request):
+                each, rest = TcpSocket(body), _INTERFACE_AND_INODE.unpack_from(body)
+                found.append(TcpListener(each.ip, each.port, *rest))
+                only = parse_attributes(body[_MESSAGE.size :]).get(_INET_DIAG_SKV6ONLY)
+                if each.ip == bytes(16) and only == b"\0":
+                    found.append(TcpListener(bytes(4), each.port, *rest))
+        return found
 
     def refresh(self, known: TcpSocket) -> TcpSocket | None:
         """Return the present state of a socket; None if it has ended."""

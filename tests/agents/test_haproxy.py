@@ -389,6 +389,20 @@ def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> 
     )
 
 
+def test_second_listener_is_degraded_only_on_the_same_address(
+    balancer: Resource, port: int
+) -> None:
+    balancer.run("start")
+
+    with socket.create_server(("", port), reuse_port=True):
+        assert balancer.run("monitor", interval=10).code == 0
+        with socket.create_server(("127.0.0.1", port), reuse_port=True):
+            outcome = balancer.run("monitor", interval=10)
+
+    assert outcome.code == 190
+    assert f"another program also listens on 127.0.0.1:{port} " in outcome.reason
+
+
 def test_old_workers_are_counted_and_stopped(balancer: Resource, port: int) -> None:
     slow = CONFIG.format(port=port, text="one").replace("client 5s", "client 10m")
     write(balancer, slow)

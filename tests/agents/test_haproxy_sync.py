@@ -343,6 +343,51 @@ def test_occupied_port_is_an_error_until_it_is_free(proxy: Proxy, a: Member) -> 
     assert proxy.get(PORT + 1).member == "a"
 
 
+def test_monitor_is_degraded_while_another_haproxy_shares_the_port(
+    proxy: Proxy, a: Member, tmp_path: Path
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY}))
+    config = tmp_path / "foreign.cfg"
+    config.write_text(
+        f"frontend foreign\n mode http\n bind {proxy.ip}:{PORT}\n"
+        " http-request return status 418\n"
+    )
+
+    with subprocess.Popen(["haproxy", "-db", "-q", "-f", config]) as foreign:
+        try:
+            wait_until("a foreign response", lambda: proxy.get(PORT).status == 418)
+            shared = proxy.resource.run("monitor")
+        finally:
+            foreign.kill()
+
+    assert shared.code == 190
+    assert f"another program also listens on {proxy.ip}:{PORT} " in shared.stderr
+    proxy.run("monitor")
+    assert proxy.get(PORT).member == "a"
+
+
+def test_monitor_reports_wildcard_listeners_but_not_other_addresses_or_old_workers(
+    proxy: Proxy, a: Member
+) -> None:
+    with socket.create_server(("", 0)) as unused:
+        port = unused.getsockname()[1]
+    proxy.run("start", spec_of(proxy, {a: READY}, {"port": port}))
+    ask(proxy.connect(port))
+    proxy.run("reload")
+
+    def monitor_beside(ip: str, **options: Any) -> int:
+        family = socket.AF_INET6 if ":" in ip else socket.AF_INET
+        with socket.create_server(
+            (ip, port), family=family, reuse_port=True, **options
+        ):
+            return proxy.resource.run("monitor").code
+
+    assert monitor_beside("") == 190
+    assert monitor_beside("::", dualstack_ipv6=True) == 190
+    assert monitor_beside("::") == 0
+    assert monitor_beside("127.0.0.1") == 0
+
+
 def test_check_reports_an_occupied_port_but_not_its_own(
     proxy: Proxy, a: Member
 ) -> None:

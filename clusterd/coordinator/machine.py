@@ -54,6 +54,7 @@ from clusterd.state.command import (
     Intend,
     Record,
     Release,
+    ReportProxy,
     SetAttributes,
     TakeOver,
 )
@@ -413,6 +414,11 @@ class CoordinatorMachine:
             case SetAttributes(agent=agent):
                 main = self._main_state(context)
                 return self._attributes.needs_plan(main, agent, context.now)
+            case ReportProxy():
+                planned = (
+                    self._planned_from.status.preferred if self._planned_from else {}
+                )
+                return context.state.status.preferred != planned
             case _:
                 raise AssertionError(f"no condition for {type(command).__name__}")
 

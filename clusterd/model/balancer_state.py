@@ -79,9 +79,14 @@ class ProxyReport:
     down: tuple[str, ...] = ()
     """The servers of `single` pools that fail their health check."""
     failures: Mapping[str, PoolFailure] = field(default_factory=dict)
-    """The failed checks of the other pools, by pool. Only `status` uses them."""
+    """The failed checks of the other pools, by pool."""
     stale_names: tuple[str, ...] = ()
     """Some host names that no longer resolve, and keep their address (format 4)."""
+    unserved: tuple[str, ...] | None = None
+    """The pools whose servers all fail here; None unless the proxies are being
+    compared, or this one holds the address and has such a pool (format 4)."""
+    yields: tuple[str, ...] = ()
+    """Those of them for which it gives up the address, or has done so (format 4)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -274,6 +274,9 @@ class Status:
     started or found intact (log format 4)."""
     rejoins: tuple[Rejoin, ...] = ()
     """Sorted by clone and node (log format 4)."""
+    preferred: Mapping[ResourceName, tuple[NodeName, ...]] = field(default_factory=dict)
+    """The nodes that a load balancer's address prefers, while a proxy elsewhere cannot
+    serve a pool (log format 4)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

@@ -115,7 +115,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.Forget: _Row(Replan.NEVER, Scope.NAMED, _node, _ANY),
     c.Backoff: _Row(Replan.ALWAYS, Scope.NAMED, _of_backoff, _ANY),
     c.SetRollouts: _Row(Replan.NEVER, Scope.CONDITIONAL, _none, _ANY),
-    c.ReportProxy: _Row(Replan.NEVER, Scope.NAMED, _node, _ANY),
+    c.ReportProxy: _Row(Replan.CONDITIONAL, Scope.NAMED, _node, _ANY),
     # Membership and fencing.
     c.AddMember: _Row(Replan.NEVER, Scope.NAMED, _node, _NO_WITNESS),
     c.RemoveMember: _Row(Replan.ALWAYS, Scope.NAMED, _node, _ANY),

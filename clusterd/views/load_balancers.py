@@ -84,6 +84,7 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
     for balancer, known in _balancers(state):
         found += _unusable_addresses(state, balancer, known)
         found += _stale_names(known)
+        found += _yielding_proxies(balancer, known)
         if not proxy_nodes(state, balancer, known):
             continue  # It is disabled, or its resources have the problem.
         failing = failing_servers(state, balancer, known)
@@ -221,6 +222,17 @@ def _stale_names(known: BalancerState) -> Iterator[ProblemDocument]:
         f"{known.name} keeps using the last known address there",
         f"on {nodes[0]}: getent hosts {stale[nodes[0]][0]}",
     )
+
+
+def _yielding_proxies(
+    balancer: LoadBalancer, known: BalancerState
+) -> Iterator[ProblemDocument]:
+    for node, report in sorted(known.reports.items()):
+        if report.yields:
+            pools = abbreviate([f"{balancer.name}/{each}" for each in report.yields])
+            text = f"the proxy on {node} has no usable member in {pools}"
+            cause = "the address prefers a node whose proxy has one"
+            yield _degraded(balancer, text, cause)
 
 
 def _unserved(balancer: LoadBalancer, pool: Pool, cause: str) -> ProblemDocument:

@@ -4,7 +4,9 @@ The report is committed to the Raft log. It holds the applied revision, any erro
 servers that are still busy and the failed health checks.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 
 from clusterd.balancing.failures import SERVERS_MAX, unresolved_pools
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
@@ -14,6 +16,14 @@ from clusterd.model.proxy import ProxySpec, ServerMode
 from clusterd.model.status import Operation
 from clusterd.node.effects import SyncProxy
 from clusterd.node.inputs import ProxySynced
+from clusterd.node.load_balancers.comparison import (
+    ProxyComparison,
+    can_yield,
+    check_spread,
+    is_compared,
+    possible_writers,
+    unserved_pools,
+)
 from clusterd.node.load_balancers.failures import FailureFilter
 from clusterd.state.formats import FORMAT_3, FORMAT_4
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
@@ -52,10 +62,15 @@ class _Goal:
     version: int
     started: int
     """`ServingInstance.since` of the local proxy; 0 if it cannot be called."""
+    has_address: bool
+    """Its health checks decide on writers and status."""
+    can_yield: bool
+    is_compared: bool
+    """The holder of the address cannot serve a pool, or has given it up for that."""
     watches_names: bool
-    """It holds the address, and has members with host names."""
+    """It holds the address or is compared, and has members with host names."""
     watches_checks: bool
-    """It holds the address, so its health checks decide on writers and status."""
+    """Likewise, and has health checks."""
     reports_stale_names: bool
     request: int
 
@@ -84,6 +99,10 @@ class ProxySyncer:
         self._sync_at: float | None = None
         self._report: ProxyReport | None = None
         self._filter = FailureFilter()
+        self._comparison = ProxyComparison()
+        self._writers: Mapping[str, set[str]] = {}
+        self._others: Mapping[NodeName, ProxyReport] = {}
+        """The reports of the other nodes when the latest sync began."""
         self._proposed: ProxyReport | None = None
         self._resend_at: float | None = None
         self._cookie_key = ""
@@ -115,15 +134,18 @@ class ProxySyncer:
             return None
         known, old = state.balancers[balancer.name], self._goal
         proxy = running_proxy(balancer, known, self._node) if can_call else None
-        has_address = (
-            proxy is not None and address_holder(state, balancer, known) == self._node
-        )
+        holder = None if proxy is None else address_holder(state, balancer, known)
+        compares = proxy is not None and is_compared(known, holder)
+        watches = holder == self._node or compares
         goal = _Goal(
             revision=known.revision,
             version=known.version,
             started=0 if proxy is None else proxy.since,
-            watches_names=has_address and balancer.has_host_names,
-            watches_checks=has_address
+            has_address=holder == self._node,
+            can_yield=watches and can_yield(state, balancer),
+            is_compared=compares,
+            watches_names=watches and balancer.has_host_names,
+            watches_checks=watches
             and any(each.check is not None for each in balancer.pools),
             reports_stale_names=state.format >= FORMAT_4 and balancer.has_host_names,
             request=self._requested,
@@ -134,12 +156,14 @@ class ProxySyncer:
             self._failures = 0
         if old is None or goal.revision != old.revision:
             self._spec = proxy_spec(state, balancer.name, self._node)
+            self._writers = possible_writers(state, balancer, known)
             self._changed_at = now
         assert self._spec is not None, "the load balancer is configured"
         if self._report is None or self._report.started != goal.started:
             self._report = _stored_report(known, self._node, goal.started)
         self._goal, self.is_running, self._sync_at = goal, True, None
         self._began_at = now
+        self._others = {n: e for n, e in known.reports.items() if n != self._node}
         call = proxy_call(state, balancer, self._node) if goal.started else None
         if call is not None:
             call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
@@ -174,11 +198,12 @@ class ProxySyncer:
         if goal.watches_checks:
             delays.append(self._health_interval(spec, now))
             delays.append(_check_interval(spec.balancer) or HEALTH_POLL[1])
+        elif goal.is_compared and goal.has_address:
+            delays.append(HEALTH_POLL[0])
         self._sync_at = now + min(delays) if delays else None
 
     def _health_interval(self, spec: ProxySpec, now: float) -> float:
-        wanted = len(spec.servers) * HEALTH_POLL_PER_SERVER
-        interval = min(HEALTH_POLL[1], max(HEALTH_POLL[0], wanted))
+        interval = _poll_interval(spec)
         changed_at = self._filter.changed_at
         is_recent = changed_at is not None and now - changed_at < RECOVERY_WATCH
         if is_recent and self._report is not None and self._report.failures:
@@ -191,6 +216,7 @@ class ProxySyncer:
         old = self._report or ProxyReport(started=goal.started, attempted=0)
         result = synced.result
         if result is None:
+            self._comparison.reset()
             return replace(old, attempted=goal.revision, error=synced.error[:ERROR_MAX])
         in_use = [each for each in spec.servers if each.mode is not ServerMode.OFF]
         unresolved = sorted({e.address for e in in_use} & set(synced.unresolved))
@@ -207,8 +233,20 @@ class ProxySyncer:
             failures = self._filter.update(
                 checked, result.failures, now, has_new_spec=is_new
             )
-        if goal.watches_names:
-            failures |= unresolved_pools(spec, unresolved)
+        nameless = unresolved_pools(spec, unresolved) if goal.watches_names else {}
+        failures |= nameless
+        unserved: tuple[str, ...] = ()
+        seen = unserved
+        if goal.can_yield:
+            find = partial(unserved_pools, spec.balancer, self._writers, down)
+            # The filter delays a recovery, so it must not decide on a move.
+            unserved, seen = find(failures), find({**result.failures, **nameless})
+        if goal.has_address:
+            yields = self._pools_to_yield(spec, seen, old, now)
+        else:
+            self._comparison.reset()
+            yields = tuple(each for each in old.yields if each in unserved)
+        is_reported = goal.can_yield and (goal.is_compared or unserved)
         return ProxyReport(
             started=goal.started,
             attempted=goal.revision,
@@ -219,6 +257,22 @@ class ProxySyncer:
             down=tuple(down),
             failures=failures,
             stale_names=synced.stale[:SERVERS_MAX] * goal.reports_stale_names,
+            unserved=unserved if is_reported else None,
+            yields=yields,
+        )
+
+    def _pools_to_yield(
+        self, spec: ProxySpec, unserved: tuple[str, ...], old: ProxyReport, now: float
+    ) -> tuple[str, ...]:
+        """Return the pools that a better proxy has served for long enough."""
+        lasted = self._comparison.update(unserved, self._others, now)
+        # The other report can be one poll old, and so can this node's copy of it.
+        margin = 2 * _poll_interval(spec)
+        return tuple(
+            pool
+            for pool, seconds in sorted(lasted.items())
+            if pool in old.yields
+            or seconds >= check_spread(spec.balancer, pool) + margin
         )
 
     def missing_cookie_key(self, state: Replicated, balancer: LoadBalancer) -> str:
@@ -251,6 +305,11 @@ def _stored_report(
     """Return what an earlier daemon reported about this run of the proxy."""
     report = known.reports.get(node)
     return report if report is not None and report.started == started else None
+
+
+def _poll_interval(spec: ProxySpec) -> float:
+    wanted = len(spec.servers) * HEALTH_POLL_PER_SERVER
+    return min(HEALTH_POLL[1], max(HEALTH_POLL[0], wanted))
 
 
 def _check_interval(balancer: LoadBalancer) -> float | None:

@@ -11,14 +11,19 @@ from clusterd.model.backoff import has_failed_stop, is_ignored_stop
 from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
+from clusterd.model.locations import AllowedNodes, targets_by_resource
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
-from clusterd.model.remote_placement import describe_exclusion
+from clusterd.model.remote_placement import describe_exclusion, labels_of
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.policy.live.promotions import corrections
 from clusterd.policy.live.remote_members import remote_members
+
+SERVING_PROXY_SCORE = 100_000
+"""Outweighs stickiness and preferences, but not a pin or a ban."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,8 +31,8 @@ class HoldLocation:
     """The location score that represents a ban, pin, shutdown lock or move.
 
     It also keeps a resource off a remote member that no constraint selects, keeps a
-    clone off a node where its stop has failed or it has to rejoin, or corrects a
-    promotion score.
+    clone off a node where its stop has failed or it has to rejoin, corrects a promotion
+    score, or draws a load balancer's address to a proxy that can serve.
     """
 
     id: str
@@ -62,6 +67,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from _remote_bans(state)
     yield from _failed_stop_bans(state)
     yield from _rejoin_bans(state)
+    yield from _serving_proxies(state)
     for each in corrections(state):
         yield HoldLocation(
             id=f"promotion-{each.node}-{each.clone}",
@@ -131,6 +137,32 @@ def _rejoin_bans(state: ClusterState) -> Iterator[HoldLocation]:
                 resource=each.clone,
                 node=each.node,
                 score=-INFINITY,
+                is_hold=False,
+            )
+
+
+def _serving_proxies(state: ClusterState) -> Iterator[HoldLocation]:
+    """Favour the nodes of `Status.preferred`; a ban could stop the address."""
+    configuration = state.configuration
+
+    def facts(node: NodeName) -> RuleFacts:
+        labels = labels_of(configuration, state.status, node)
+        return RuleFacts(attributes={**labels, "#uname": node})
+
+    for name, nodes in state.status.preferred.items():
+        if configuration.top_of(name) is None:
+            continue  # The state is a part of the cluster.
+        targets = targets_by_resource(configuration)[name]
+        allowed = AllowedNodes(configuration, targets, facts)
+        # In an opt-in cluster, a score would itself allow the node.
+        for node in filter(allowed.allows, nodes):
+            yield HoldLocation(
+                id=f"serving-{node}-{name}",
+                what="its proxy can serve more pools",
+                author="",
+                resource=name,
+                node=node,
+                score=SERVING_PROXY_SCORE,
                 is_hold=False,
             )
 

@@ -31,6 +31,7 @@ from clusterd.state.load_balancers.followed import (
     proxy_nodes,
     running_proxy,
 )
+from clusterd.state.load_balancers.preference import with_preferences
 from clusterd.state.load_balancers.servers import connection_cap, pool_servers
 from clusterd.state.load_balancers.writers import choose_writers, failing_servers
 from clusterd.state.replicated import Replicated
@@ -63,7 +64,8 @@ def update_balancers(
         each is state.balancers.get(name) for name, each in balancers.items()
     ):
         return state
-    return append_history(replace(state, balancers=balancers), *events)
+    state = with_preferences(replace(state, balancers=balancers))
+    return append_history(state, *events)
 
 
 def _may_change_writers(

@@ -56,9 +56,10 @@ def test_pool_that_an_operator_drained_is_not_an_outage():
 
 def test_large_pool_is_polled_less_often_and_names_only_some_members():
     cluster, down = cluster_of(400)
-    down |= set(cluster.proxy(NODES[0]).modes)
-
     assert sum(syncs_during(cluster, 10.0).values()) == 1
+
+    down |= set(cluster.proxy(NODES[0]).modes)
+    cluster.world.run(10.0)
     [(problem, cause)] = cluster.problems()
     assert problem == UNSERVED
     assert cause.endswith("10.0.0.4:80 and 396 more fail their health check")
@@ -113,14 +114,14 @@ def test_holder_that_resolves_no_member_is_an_outage(check):
     cluster = Cluster(
         text(f"members: [a.example:80, b.example:80]{check}", resources="")
     )
-    (holder,) = cluster.where("web")
-    proxy = cluster.proxy(holder)
 
-    for proxy.unresolved, health in (
+    for unresolved, health in (
         (("a.example",), "DEGRADED"),
         (("a.example", "b.example"), "FAILED"),
         ((), "OK"),
     ):
+        for node in NODES:
+            cluster.proxy(node).unresolved = unresolved
         cluster.world.run(31.0)
         assert cluster.status()["health"] == health
         assert (UNSERVED in dict(cluster.problems())) == (health == "FAILED")

@@ -33,6 +33,7 @@ class DifferenceDocument(TypedDict):
     """One difference between two configurations."""
 
     kind: str
+    name: str
     rendered: str
 
 

@@ -1,7 +1,7 @@
 """Preview, confirm, commit and await a cluster change requested with `clusterctl`."""
 
 import functools
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import NotRequired, TypedDict, cast
 
 import click
@@ -12,11 +12,9 @@ from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.render.interruptions import render_interruptions
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import (
-    WAIT_TIMEOUT,
     WaitResult,
     report_interrupt,
-    wait_goal,
-    wait_settled,
+    wait_for_effects,
 )
 from clusterd.state.documents import Health, HistoryDocument
 
@@ -64,7 +62,7 @@ def run_change(
     args: Mapping[str, Json],
     options: ChangeOptions,
     undo: str = "",
-    summarize: Callable[[], str] = str,
+    summarize: Callable[[WaitResult], str] = lambda _: "",
     *,
     goal: dict[str, Json] | None = None,
     verify: Callable[[], None] | None = None,
@@ -92,17 +90,27 @@ def run_change(
     waited: WaitResult | None = None
     try:
         if response["changed"] or goal:
-            waited = wait_after_change(session, response["index"], options, goal)
+            names = _named(method, args)
+            waited = wait_after_change(session, response["index"], options, names, goal)
     except KeyboardInterrupt:
         return report_interrupt()
     if verify is not None and waited is not None and waited.exit_code == Exit.DONE:
         verify()
     code = _report_result(session, response, waited, undo)
     if waited is not None and not session.is_data_output:
-        summary = summarize()
+        summary = summarize(waited)
         if summary:
             session.inform(summary)
     return code
+
+
+def _named(method: str, args: Mapping[str, Json]) -> list[str] | None:
+    """Return the resources and nodes that a request names; None if it is for all."""
+    if method == "cleanup" and not args["resource"]:
+        return None
+    nodes = cast("list[Json]", args.get("nodes", []))
+    values = [args.get(key) for key in ("resource", "balancer", "node")]
+    return [each for each in (*values, *nodes) if isinstance(each, str)]
 
 
 def wants_wait(session: Session, options: ChangeOptions) -> bool:
@@ -115,15 +123,15 @@ def wait_after_change(
     session: Session,
     index: int,
     options: ChangeOptions,
+    names: Collection[str] | None = (),
     goal: dict[str, Json] | None = None,
 ) -> WaitResult | None:
     """On a terminal or with `--wait`, wait for `goal` or for the cluster to settle."""
     if not wants_wait(session, options):
         return None
     if goal:
-        seconds = options["wait_for"] or WAIT_TIMEOUT
-        return wait_goal(session, {**goal, "since_index": index}, seconds)
-    return wait_settled(session, index, options["wait_for"])
+        return wait_for_effects(session, index, options["wait_for"], names, goal=goal)
+    return wait_for_effects(session, index, options["wait_for"], names)
 
 
 def _request_preview(

@@ -16,7 +16,14 @@ from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import WaitResult, has_rollout, report_interrupt, wait_settled
+from clusterd.cli.waiting import (
+    ALL_PROXIES,
+    OWN_PROXIES,
+    WaitResult,
+    has_rollout,
+    report_interrupt,
+    wait_for_effects,
+)
 from clusterd.state.name_lists import abbreviate
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
@@ -134,11 +141,14 @@ def _wait_and_report(
     try:
         # A command that changes nothing may repeat the one that began a rollout.
         if wants_wait(session, options) and (is_changed or has_rollout(session)):
-            waited = wait_settled(
+            is_for_all = is_whole_file or not is_changed
+            waited = wait_for_effects(
                 session,
                 response["index"],
                 options["wait_for"],
-                with_earlier_halts=is_whole_file or not is_changed,
+                [each["name"].partition("/")[0] for each in response["changes"]],
+                goal=ALL_PROXIES if is_for_all else OWN_PROXIES,
+                with_earlier_halts=is_for_all,
             )
     except KeyboardInterrupt:
         return report_interrupt()
@@ -213,7 +223,7 @@ def _report_result(
         applied = f"Configuration v{response['version']} applied"
         if waited is None:
             session.write(f"{applied}.")
-        elif waited.failures():
+        elif waited.failures() or waited.left_running:
             session.write(f"{applied}. {waited.summary()}")
         else:
             session.write(f"{applied}; settled after {format_seconds(waited.seconds)}.")

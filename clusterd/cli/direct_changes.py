@@ -31,7 +31,7 @@ from clusterd.cli.options import (
     yes_option,
 )
 from clusterd.cli.session import CHANGE_TIMEOUT, Session
-from clusterd.cli.waiting import wait_settled
+from clusterd.cli.waiting import ALL_PROXIES, wait_for_effects
 
 
 class DryRunDocument(TypedDict):
@@ -146,7 +146,8 @@ def _dry_run(session: Session, command: Function[Any], effect: str) -> int:
 
 def _wait(session: Session, seconds: float) -> int:
     try:
-        return wait_settled(session, session.status()["index"], seconds).exit_code
+        index = session.status()["index"]
+        return wait_for_effects(session, index, seconds, goal=ALL_PROXIES).exit_code
     except ApiError as error:
         if error.fault.code != "E-NO-CLUSTER":  # As after `cluster leave`.
             raise

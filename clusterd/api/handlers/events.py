@@ -24,6 +24,7 @@ from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
 from clusterd.state.documents import NodeStateName, ResourceStateName
+from clusterd.state.load_balancers.servers import find_balancer
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby, is_managed
 from clusterd.views.load_balancers import are_proxies_synced, proxy_errors
@@ -101,18 +102,22 @@ async def wait(
     balancer: str | None = None,
     server: str = "",
     since_index: int | None = None,
+    only_affected: bool = False,
 ) -> Reached:
     """Wait until the cluster has converged, or a resource or node is in `state`.
 
     Streams history entries meanwhile. The cluster has converged when it has quorum, no
     operation is in progress, the scheduler plans no action, no rollout is waiting for a
     monitor, and every running proxy of a load balancer serves the current state. If a
-    proxy cannot, the wait fails with `E-BALANCER`.
+    proxy cannot, the wait fails with `E-BALANCER`; with `only_affected`, only if that
+    load balancer has changed, or its address or proxies were acted on, from
+    `since_index` on.
 
     With `balancer` and `server`, it waits until the members that `lb-drain` has drained
     have no connections. A remote member waits only for its own resources.
     """
     state = context.state()
+    since = state.index if since_index is None else since_index
     obstacles: list[Fault] = []
     if resource is not None:
         reached = _resource_in_state(context, resource, state_)
@@ -123,8 +128,7 @@ async def wait(
     elif (remote := context.backend.remote_name()) is not None:
         reached = _settled_on(context, remote)
     else:
-        reached = _converged(context, obstacles)
-    since = state.index if since_index is None else since_index
+        reached = _converged(context, obstacles, since if only_affected else 0)
     while True:
         state = context.state()
         for entry in state.history:
@@ -193,10 +197,13 @@ def _drained(balancer: str, server: str) -> Condition:
     return reached
 
 
-def _converged(context: RequestContext, obstacles: list[Fault]) -> Condition:
+def _converged(
+    context: RequestContext, obstacles: list[Fault], since: int
+) -> Condition:
     """Return the condition that nothing is in progress and nothing is planned.
 
-    `obstacles` holds the error of the latest plan, if that failed.
+    `obstacles` holds the error of the latest plan, if that failed. The errors of
+    load balancers that were last affected before the index `since` are ignored.
     """
 
     async def reached(state: Replicated) -> bool:
@@ -222,16 +229,28 @@ def _converged(context: RequestContext, obstacles: list[Fault]) -> Condition:
         is_recorded = _phases(planned.rollouts) == _phases(state.status.rollouts)
         if planned.actions or not is_recorded:
             return False
-        if errors := proxy_errors(state):
+        errors = [
+            e for e in proxy_errors(state) if _is_affected(e["what"], state, since)
+        ]
+        if errors:
             text = "; ".join(f"{each['text']}: {each['cause']}" for each in errors)
-            hint = (
-                "the change is committed; each node retries until its HAProxy has"
-                " applied it"
-            )
+            hint = "each node retries until its HAProxy has applied the configuration"
             raise request_error("E-BALANCER", text, hint)
         return True
 
     return reached
+
+
+def _is_affected(name: str, state: Replicated, since: int) -> bool:
+    """Tell whether a load balancer or its resources have changed from `since` on."""
+    found = find_balancer(state, name)
+    assert found is not None, "only a configured load balancer has errors"
+    balancer, known = found
+    own = {balancer.name, balancer.proxy, *(e.resource for e in balancer.addresses)}
+    return known.revision >= since or any(
+        each.index >= since and each.resource.partition(":")[0] in own
+        for each in state.history
+    )
 
 
 def _phases(rollouts: tuple[Rollout, ...]) -> list[tuple[str, RolloutPhase]]:

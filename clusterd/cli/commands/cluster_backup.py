@@ -173,7 +173,7 @@ def restore(
         _print_restore(session, document)
     if options["dry_run"]:
         return Exit.DIFFERS
-    waited = wait_after_change(session, response["index"], options)
+    waited = wait_after_change(session, response["index"], options, names=None)
     return Exit.DONE if waited is None else waited.exit_code
 
 

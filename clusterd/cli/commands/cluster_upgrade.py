@@ -36,7 +36,7 @@ from clusterd.cli.rolling_upgrade import (
     require_ready,
 )
 from clusterd.cli.session import HEALTH_TIMEOUT, Session
-from clusterd.cli.waiting import wait_settled
+from clusterd.cli.waiting import wait_for_effects, wait_settled
 from clusterd.state.builds import (
     BuildsDocument,
     behind_newest,
@@ -302,7 +302,7 @@ def finalize(session: Session, **options: Unpack[ChangeOptions]) -> int:
     if not wants_wait(session, options):
         return Exit.DONE
     index = session.status()["index"]
-    return wait_settled(session, index, options["wait_for"]).exit_code
+    return wait_for_effects(session, index, options["wait_for"]).exit_code
 
 
 def _preview_finalize(session: Session) -> int:

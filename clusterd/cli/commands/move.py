@@ -4,9 +4,10 @@ from typing import Unpack
 
 import click
 
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
 from clusterd.cli.click_types import Command
+from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import (
     change_command,
@@ -17,6 +18,7 @@ from clusterd.cli.options import (
     message_option,
 )
 from clusterd.cli.session import Session
+from clusterd.cli.waiting import WaitResult
 
 
 class HoldOptions(ChangeOptions):
@@ -164,7 +166,19 @@ def move(
                 f"clusterctl explain {resource}",
             )
 
-    return run_change(session, "move", args, options, verify=verify)
+    def where_it_runs(waited: WaitResult) -> str:
+        if waited.exit_code == Exit.DONE:
+            return ""
+        if promoted := _promoted_on(session, resource):
+            return f"{resource} is promoted on {', '.join(promoted)}"
+        top = find_top_level(session.status(), resource)
+        if top is None or not top["nodes"]:
+            return f"{resource} is not running"
+        return f"{top['name']} is {top['state']} on {', '.join(top['nodes'])}"
+
+    return run_change(
+        session, "move", args, options, summarize=where_it_runs, verify=verify
+    )
 
 
 def _promoted_on(session: Session, name: str) -> list[str]:

@@ -21,7 +21,7 @@ from clusterd.cli.options import (
     node_option,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.waiting import report_interrupt, wait_settled
+from clusterd.cli.waiting import report_interrupt, wait_for_effects
 from clusterd.state.documents import ResourceDocument
 
 
@@ -147,7 +147,7 @@ def _restart_on_node(
     if options["request_id"]:
         args["request_id"] = f"{options['request_id']}-{node}"
     response = cast("ChangeAnswer", session.change("restart", args))
-    waited = wait_settled(session, response["index"], options["wait_for"])
+    waited = wait_for_effects(session, response["index"], options["wait_for"], [name])
     if waited.failures():
         return f"an operation failed while restarting {name} on {node}"
     time.sleep(options["pause"])

@@ -75,7 +75,7 @@ def standby(
         args,
         options,
         undo=f"clusterctl online {' '.join(targets)}",
-        summarize=lambda: _drain_summary(session, targets),
+        summarize=lambda _: _drain_summary(session, targets),
     )
 
 

@@ -93,6 +93,7 @@ def test_move_exits_1_when_start_fails_on_target(
 
     assert moved.code == 1
     assert "1 operation(s) failed; see: clusterctl explain vip" in moved.stdout
+    assert "vip is started on n1" in moved.stderr
 
 
 def test_configuration_change_reports_a_failed_start_in_its_result(

@@ -57,6 +57,17 @@ def test_wait_fails_while_a_proxy_serves_an_old_version(run, command):
     assert "on n2 still serves configuration v1, not v2: port 80 is in use" in output
 
 
+def test_earlier_proxy_error_does_not_fail_a_change_of_something_else(run):
+    run.backend.proxy_errors["n2"] = "port 80 is in use"
+    run.backend.report_proxies()
+
+    assert run("resource create other clusterd:Dummy --wait")[0] == 0
+    run("lb drain web n1")
+    code, output = run("lb enable web n1 --wait")
+    assert code == 1
+    assert "the change is committed, but the proxy of web on n2" in output
+
+
 @pytest.mark.parametrize(
     ("command", "expected"),
     [

@@ -8,10 +8,10 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource, is_fence_device
 from clusterd.net.addresses import canonical_link, links_of
+from clusterd.state.bans import is_banned
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.resource_state import in_standby
-from clusterd.views.bans import is_banned
 from clusterd.views.resources import resource_document
 
 

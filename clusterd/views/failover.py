@@ -22,6 +22,7 @@ from clusterd.model.result import ExitCode
 from clusterd.model.score import INFINITY
 from clusterd.model.status import HoldKind
 from clusterd.state.activity import promoted_nodes
+from clusterd.state.bans import is_banned, is_promotion_banned
 from clusterd.state.documents import ProtectionDocument, ResourceDocument
 from clusterd.state.held_resources import held_resources, release_bound
 from clusterd.state.hosts import hosts_of
@@ -29,7 +30,6 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.views.bans import is_banned, is_promotion_banned
 from clusterd.views.pair import lacks_takeover
 from clusterd.views.promotion import nodes_in_role, promotion_obstacles
 

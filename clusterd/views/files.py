@@ -14,6 +14,7 @@ from clusterd.model.managed_file import paths_in
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Primitive, Resource, primitives_of
+from clusterd.state.bans import is_banned
 from clusterd.state.documents import Verdict
 from clusterd.state.file_reports import FileState, NodeFiles
 from clusterd.state.files import describe
@@ -21,7 +22,6 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.remotes.projection import project
 from clusterd.state.replicated import Replicated
-from clusterd.views.bans import is_banned
 
 _CONFIG_PARAMETER = re.compile(r"conf|cfg", re.IGNORECASE)
 _CONFIG_PATH = re.compile(r"^/etc/|\.(conf|cfg|cnf|ini|toml|ya?ml)$")

@@ -8,6 +8,7 @@ from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import primitives_of
 from clusterd.safety.timing import parse_timing
+from clusterd.state.bans import is_banned
 from clusterd.state.documents import (
     HealthCheckDocument,
     HealthDocument,
@@ -27,7 +28,6 @@ from clusterd.state.local_view import (
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.vitals import Vitals, VitalsResponse
-from clusterd.views.bans import is_banned
 from clusterd.views.certificates import (
     CERTIFICATE_DAYS,
     ca_findings,

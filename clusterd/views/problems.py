@@ -16,6 +16,7 @@ from clusterd.model.resource import (
 )
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.rollout import Rollout, describe_instances
+from clusterd.state.bans import Bans
 from clusterd.state.documents import (
     ProblemDocument,
     ProblemKind,
@@ -42,7 +43,6 @@ from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
-from clusterd.views.bans import Bans
 from clusterd.views.disks import disk_problems, slow_disk_problems
 from clusterd.views.failover import failover_condition, failover_obstacles
 from clusterd.views.failures import (

@@ -12,17 +12,17 @@ from clusterd.model.promotion import score_in, unmonitored_roles
 from clusterd.model.resource import Clone, Resource, Role, names_within, primitives_of
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.state.activity import is_active, is_promoted, promoted_nodes
-from clusterd.state.documents import ProblemDocument, WaitDocument
-from clusterd.state.name_lists import abbreviate
-from clusterd.state.promotions import active_instances
-from clusterd.state.replicated import Replicated
-from clusterd.state.resource_state import wants_promotion
-from clusterd.views.bans import (
+from clusterd.state.bans import (
     is_banned,
     is_promotion_banned,
     node_attributes,
     promotion_constraints,
 )
+from clusterd.state.documents import ProblemDocument, WaitDocument
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.promotions import active_instances
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import wants_promotion
 from clusterd.views.problem_document import problem
 from clusterd.views.relations import colocation_pairs
 

@@ -19,6 +19,7 @@ from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
 from clusterd.state.activity import is_active
+from clusterd.state.bans import Bans
 from clusterd.state.documents import (
     ProblemDocument,
     ProtectionBasis,
@@ -36,7 +37,6 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
-from clusterd.views.bans import Bans
 from clusterd.views.problem_document import problem
 
 _MECHANISMS = {

@@ -19,6 +19,7 @@ from clusterd.model.resource import (
 )
 from clusterd.model.status import HoldKind
 from clusterd.state.activity import is_active, is_promoted
+from clusterd.state.bans import Bans
 from clusterd.state.documents import ReleaseName, ResourceDocument, ResourceStateName
 from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.hosts import hosts_of
@@ -34,7 +35,6 @@ from clusterd.state.resource_state import (
     why_stopped,
     why_unmanaged,
 )
-from clusterd.views.bans import Bans
 
 _ADDRESS_PARAMETERS = ("ip", "address")
 _STATE_NAMES: tuple[tuple[Presence, ResourceStateName], ...] = (

@@ -10,8 +10,8 @@ from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import ConstraintName, ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
+from clusterd.state.bans import is_banned
 from clusterd.state.replicated import Replicated
-from clusterd.views.bans import is_banned
 from tests.unit.state.log import DB, N1, N2, a_primitive
 
 CONTROL = Expression(attribute="role", operation="eq", value="control")

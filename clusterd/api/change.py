@@ -12,6 +12,7 @@ from typing import NamedTuple, cast
 from clusterd.api.arguments import PREVIEW, WITH_STATE
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError
+from clusterd.api.last_home import require_other_home
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import (
     move_destination,
@@ -22,6 +23,7 @@ from clusterd.api.preview import (
 from clusterd.api.protocol import Json
 from clusterd.api.responses import ChangeAnswer
 from clusterd.api.state_parts import scheduler_state
+from clusterd.model.names import NodeName
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.replicated import Replicated
@@ -37,6 +39,8 @@ class Change:
     summary: tuple[str, ...] = ()
     expected: tuple[Command, ...] = ()
     """What the cluster will commit as a result; the plan includes its effect."""
+    vacated: frozenset[NodeName] = frozenset()
+    """The change is refused if a resource on these nodes has nowhere else to go."""
 
 
 class Author(NamedTuple):
@@ -79,6 +83,8 @@ async def commit_change(
     """
     if not change.commands:
         return change_response(context, change, state.index, plan=[])
+    if change.vacated:
+        await require_other_home(context, change.vacated)
     is_move = isinstance(change.commands[0], StartMove)
     if context.is_dry_run or is_move or PREVIEW.read(context.request.args):
         return await context.isolated(_preview_and_commit, change)

@@ -17,9 +17,9 @@ from clusterd.api.errors import (
     waiting_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
+from clusterd.api.last_home import require_other_home
 from clusterd.api.peers import ask, collect_vitals, store_secret
 from clusterd.api.preconditions import (
-    require_other_eligible_node,
     require_quorum_after_leave,
 )
 from clusterd.api.protocol import Exit
@@ -132,7 +132,7 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
         require_quorum_after_leave(live)
     is_alone = not live.has_majority or bool(live.diverged)
     if "last-home" not in override and not is_alone:
-        require_other_eligible_node(frozenset({live.node}), state)
+        await require_other_home(context, frozenset({live.node}))
     left = [each for each in state.full_members if each.name != live.node]
     if left and not (is_alone or live.is_remote):
         # The removal would be refused only after the resources have stopped.

@@ -24,7 +24,6 @@ from clusterd.api.errors import (
 )
 from clusterd.api.preconditions import (
     require_distinct_addresses,
-    require_other_eligible_node,
 )
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup, Remote, Web
@@ -107,8 +106,6 @@ def standby(
     """
     held = {h.node for h in state.status.holds if h.kind is HoldKind.STANDBY}
     pending = [each for each in nodes if each not in held]
-    if "last-home" not in override:
-        require_other_eligible_node(frozenset(pending), state)
     commands = [
         SetHold(
             hold=Hold(
@@ -131,7 +128,8 @@ def standby(
         else f"{node} is already in standby"
         for node in nodes
     ]
-    return Change(commands=tuple(commands), summary=tuple(summary))
+    vacated = frozenset(() if "last-home" in override else pending)
+    return Change(commands=tuple(commands), summary=tuple(summary), vacated=vacated)
 
 
 def _shutdown_lock_holds(

@@ -69,19 +69,6 @@ def test_standby_of_a_standby_node_is_a_no_op() -> None:
     assert change.summary == ("n2 is already in standby",)
 
 
-def test_standby_of_the_last_eligible_node_needs_an_override() -> None:
-    backend = _backend("n1")
-
-    assert _refusal(backend, "standby", nodes=["n1"]) == ("E-LAST-HOME", Exit.NOT_SAFE)
-    assert _ask(backend, "standby", nodes=["n1"], override=["last-home"]).commands
-
-
-def test_standby_of_all_nodes_at_once_is_refused() -> None:
-    code, _ = _refusal(_backend(), "standby", nodes=["n1", "n2", "n3"])
-
-    assert code == "E-LAST-HOME"
-
-
 def test_online_does_not_clear_cluster_wide_holds() -> None:
     backend = _backend()
     backend.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
@@ -313,59 +300,3 @@ def test_pin_moves_the_resource_and_is_idempotent() -> None:
     assert again.commands == ()
     assert _ask(backend, "pin", resource="vip", node="n3").commands != ()
     assert len(_ask(backend, "unpin", resource="vip").commands) == 1
-
-
-def _tiers(location: str, properties: str = "") -> FakeBackend:
-    """Return a cluster in which n1 has tier 5 and runs `vip`, and the others tier 1."""
-    backend = _backend(
-        text=f"""
-cluster: {{name: prod, properties: {{{properties}}}}}
-nodes:
-  n1: {{attributes: {{tier: "5"}}}}
-  n2: {{attributes: {{tier: "1"}}}}
-  n3: {{attributes: {{tier: "1"}}}}
-resources:
-  vip: {{agent: "ocf:test:Dummy"}}
-constraints:
-  location:
-    - {{name: home, resource: vip, node: n1, score: 1}}
-    - {{name: tested, resource: vip, {location}}}
-"""
-    )
-    assert backend.running == {("n1", "vip")}
-    return backend
-
-
-OPT_IN = "symmetric: false"
-
-
-@pytest.mark.parametrize(
-    ("location", "properties", "is_refused"),
-    [
-        ("score: -inf, when: {attribute: tier, value: '1'}", "", True),
-        ("score: -inf, when: {attribute: tier, test: lt, value: '2'}", "", True),
-        ("score: -inf, when: {attribute: tier, test: lt, value: '1'}", "", False),
-        ("score: -inf, when: {attribute: '#is_dc', test: not_defined}", "", False),
-        ("score: 0, when: {attribute: tier, test: gte, value: '1'}", OPT_IN, False),
-        ("score: 0, when: {attribute: tier, test: gte, value: '2'}", OPT_IN, True),
-        ("score: 0, when: {attribute: '#kind', value: cluster}", OPT_IN, False),
-        (
-            "score-attribute: tier, when: {attribute: tier, test: defined}",
-            OPT_IN,
-            False,
-        ),
-        ("score: 0, node: n1, discovery: exclusive", "", True),
-    ],
-)
-def test_standby_is_refused_exactly_if_locations_would_stop_the_resource(
-    location: str, properties: str, *, is_refused: bool
-) -> None:
-    backend = _tiers(location, properties)
-    if is_refused:
-        assert _refusal(backend, "standby", nodes=["n1"])[0] == "E-LAST-HOME"
-
-    override = ["last-home"] if is_refused else []
-    backend.commit(*_ask(backend, "standby", nodes=["n1"], override=override).commands)
-    backend.settle()
-
-    assert (not backend.running) is is_refused

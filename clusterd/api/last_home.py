@@ -1,0 +1,106 @@
+"""Refuse to vacate nodes if a resource that runs only there would stop."""
+
+import asyncio
+from collections.abc import Iterator
+
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, request_error
+from clusterd.api.preview import simulate_commands
+from clusterd.api.protocol import Exit
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Clone, Resource, is_fence_device
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.bans import is_banned
+from clusterd.state.command import SetHold
+from clusterd.state.prediction import state_after
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_standby
+from clusterd.views.resources import resource_document
+
+PLAN_WAIT = 10.0
+"""Seconds after which the approximation replaces the plan."""
+_TRANSITIONS_MAX = 4
+"""A start may have to wait for a later transition, as after a promotion."""
+
+
+async def require_other_home(
+    context: RequestContext, nodes: frozenset[NodeName]
+) -> None:
+    """Raise RequestRefusedError if a standby of `nodes` would stop a resource for good.
+
+    The scheduler decides. A node on which it cannot run must still be able to go to
+    standby, and considers only location constraints and bans.
+    """
+    state = context.state()
+    if not any(_confined(nodes, state)):
+        return
+    context.require_quorum()
+    left = context.deadline - asyncio.get_running_loop().time()
+    try:
+        async with asyncio.timeout(min(PLAN_WAIT, left / 2)):
+            stranded = await context.isolated(_stranded_by_plan, nodes)
+    except (RequestRefusedError, TimeoutError):
+        stranded = list(_stranded(nodes, state, state))
+    if not stranded:
+        return
+    where = ", ".join(sorted(nodes))
+    verb = "is the only node" if len(nodes) == 1 else "are the only nodes"
+    raise request_error(
+        "E-LAST-HOME",
+        f"{where} {verb} that can run {', '.join(stranded)} now",
+        "use --override=last-home to proceed; resources with no other node will stop",
+        Exit.NOT_SAFE,
+    )
+
+
+async def _stranded_by_plan(
+    context: RequestContext, nodes: frozenset[NodeName]
+) -> list[ResourceName]:
+    before = context.state()
+    holds = [SetHold(hold=Hold(kind=HoldKind.STANDBY, node=e)) for e in sorted(nodes)]
+    after, stranded = simulate_commands(before, holds), []
+    for _ in range(_TRANSITIONS_MAX):
+        transition = await context.plan(after)
+        after = state_after(after, transition)
+        stranded = list(_stranded(nodes, before, after))
+        if not stranded or not transition.actions:
+            break
+    return stranded
+
+
+def _confined(nodes: frozenset[NodeName], state: Replicated) -> Iterator[Resource]:
+    """Yield the resources that should run, and do so only on `nodes`."""
+    for resource in state.configuration.resources:
+        document = resource_document(resource, state)
+        is_inside = document["nodes"] and nodes.issuperset(document["nodes"])
+        if is_inside and document["expected"] and not is_fence_device(resource):
+            yield resource
+
+
+def _stranded(
+    nodes: frozenset[NodeName], before: Replicated, after: Replicated
+) -> Iterator[ResourceName]:
+    """Yield the resources that stop; approximate those that are still on `nodes`."""
+    for resource in _confined(nodes, before):
+        old, new = (resource_document(resource, each) for each in (before, after))
+        if not nodes.isdisjoint(new["nodes"]):
+            is_stranded = not _has_eligible_node(resource, nodes, before)
+        else:
+            members = min(old["running"], old["expected"])
+            needed = 1 if isinstance(resource, Clone) else members
+            is_stranded = not new["nodes"] or new["running"] < needed
+        if is_stranded:
+            yield resource.name
+
+
+def _has_eligible_node(
+    resource: Resource, without: frozenset[NodeName], state: Replicated
+) -> bool:
+    return any(
+        member.state is MemberState.ONLINE
+        and member.name not in without
+        and not in_standby(member.name, state)
+        and not is_banned(resource, member.name, state)
+        for member in state.hosts
+    )

@@ -25,7 +25,7 @@ from clusterd.membership.renewals import Renewals
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.exclusive import release_of, release_setting
 from clusterd.model.helper import Helper
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import MemberState, machine_boot_id
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult, Outcome
@@ -170,8 +170,8 @@ class ResourceHost:
         if self._frozen_at is None:
             self._frozen_at, name = self._now, "lease-frozen"
             text = (
-                "this node's lease has ended; its addresses are removed and its"
-                " processes frozen until a majority responds"
+                "this node's lease has ended; the resources that must not run twice"
+                " are frozen until a majority responds"
             )
         else:
             lasted, self._frozen_at = self._now - self._frozen_at, None
@@ -308,6 +308,8 @@ class ResourceHost:
         return effects
 
     def _report(self, result: OperationResult) -> None:
+        if self._is_caused_by_reboot(result):
+            return  # The admission begins with a probe.
         if self._is_caused_by_release(result):
             if result.operation == "monitor":
                 return  # The next session begins with a probe.
@@ -325,6 +327,19 @@ class ResourceHost:
             result = replace(result, leftovers=None, after_kill=False)
         result = fail_unleased_address(state, result)
         self._submit_result(result, self._now, self._executor.active_count)
+
+    def _is_caused_by_reboot(self, result: OperationResult) -> bool:
+        """Return whether a monitor from before the machine's reboot has failed."""
+        if not (result.interval and result.is_failure):
+            return False
+        state, boot = self._state(), self._renewals.boot
+        member = state.member(self._name)
+        if member is None or machine_boot_id(member.boot) == machine_boot_id(boot):
+            return False
+        # The monitors of an isolated node are not in this state.
+        history = state.status.of(self._name, history_name(result.instance))
+        known = history.recurring.values() if history else ()
+        return any(each.operation_id == result.operation_id for each in known)
 
     def _is_caused_by_release(self, result: OperationResult) -> bool:
         """Return whether an operation may have failed only because the lease ended."""

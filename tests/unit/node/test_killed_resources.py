@@ -10,6 +10,7 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, ClearHold, Release, Restart, SetHold
 from clusterd.state.formats import FORMAT_3
+from tests.unit.node import pairs
 from tests.unit.node.configured import apply, running
 from tests.unit.node.harness import N1, N2, N3, WALL, one_vip
 from tests.unit.node.remote.site import R1, Site, placed
@@ -254,3 +255,17 @@ def test_format_3_records_no_kills():
 
     assert counts(world) == {N2: 1}
     assert not world.state(N3).status.of(N2, "app").last_failure.after_kill
+
+
+def test_power_cycle_records_no_failure_of_the_earlier_monitors():
+    text = "resources: {app: {agent: test:Echo, operations: {monitor: {interval: 1s}}}}"
+    world = pairs.pair(text)
+    (holder,) = (name for name, each in world.computers.items() if each.active)
+
+    pairs.power_off(world, holder)
+    world.run(0.3)
+    world.start(holder)
+    world.run(6.0)
+
+    assert [e.text for e in world.state(holder).history if e.kind == "failed"] == []
+    assert [e.active for e in world.computers.values() if e.active] == [{"app"}]

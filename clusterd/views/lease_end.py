@@ -16,21 +16,36 @@ from clusterd.state.load_balancers.followed import indexes_of, instance_key
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 
+_FORCED = (Release.KERNEL, Release.PROCESS)
+
 
 def observed_state(replicated: Replicated, local: LocalView) -> Replicated:
     """Return the state with what has happened on this node without quorum."""
     if local.isolated is not None:
         replicated = with_isolated(replicated, local.isolated, local.node)
-    if local.has_quorum or local.lease_valid:
+    if local.lease_valid or (local.has_quorum and not local.is_last_known):
         return replicated
-    unreleased = {history_name(InstanceName(each)) for each in local.unreleased}
-    forced = (Release.KERNEL, Release.PROCESS)
+    unreleased = set(map(_primitive, still_running(replicated, local)))
     ended = {
         name
         for name, release in leased_resources(replicated, local.node).items()
-        if name not in unreleased and (release in forced or not local.is_releasing)
+        if name not in unreleased and (release in _FORCED or not local.is_releasing)
     }
     return without_resources(replicated, local.node, ended)
+
+
+def still_running(state: Replicated, local: LocalView) -> list[str]:
+    """Return the instances that this node may not have ended with its lease.
+
+    The guard also reports those whose agent cannot stop what it has killed. It finishes
+    a release only when the killed processes and the addresses are gone.
+    """
+    classes = {} if local.is_releasing else leased_resources(state, local.node)
+    return [e for e in local.unreleased if classes.get(_primitive(e)) not in _FORCED]
+
+
+def _primitive(instance: str) -> ResourceName:
+    return history_name(InstanceName(instance))
 
 
 def without_resources(

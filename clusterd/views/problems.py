@@ -52,7 +52,7 @@ from clusterd.views.failures import (
     restart_loops,
 )
 from clusterd.views.fencing import fencing_problems
-from clusterd.views.lease_end import observed_state
+from clusterd.views.lease_end import observed_state, still_running
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.pair import survivor_problems, takeover_hint, tiebreaker_problems
@@ -140,7 +140,7 @@ def problems(
     found = [
         *_quorum_problems(state, local),
         *survivor_problems(state, local),
-        *_unreleased(local),
+        *_unreleased(state, local),
         *found,
         *tiebreaker_problems(state, local),
     ]
@@ -162,14 +162,19 @@ def _unconfirmed_restore(state: Replicated) -> Iterator[ProblemDocument]:
         yield problem("restore-unconfirmed", "error", "restore", text, cause, hint)
 
 
-def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
+def _unreleased(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
+    running = still_running(state, local) if local.unreleased else []
+    hint = f"on {local.node}: journalctl -u clusterd"
     for name in local.unreleased:
+        if name not in running:
+            text = f"{name} was ended by force on {local.node}, and its stop failed"
+            yield problem("resource-unreleased", "warning", name, text, hint=hint)
+            continue
         text = f"{name} may still be running on {local.node}"
         cause = (
             "it could not be stopped when the node's lease (permission to run"
             " resources) ended"
         )
-        hint = f"on {local.node}: journalctl -u clusterd"
         yield problem("resource-unreleased", "error", name, text, cause, hint)
 
 
@@ -217,7 +222,7 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
         done = "the node has frozen the resources that must not run twice"
     elif local.is_releasing:
         done = "the node is stopping the resources that must not run twice"
-    elif local.unreleased:
+    elif still_running(state, local):
         done = "the node could not stop all resources that must not run twice"
     else:
         done = "the node has stopped the resources that must not run twice"

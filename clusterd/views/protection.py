@@ -48,7 +48,7 @@ _MECHANISMS = {
 _WATCHDOG = "`clusterd --watchdog`"
 _SHORTEN = (
     "the wait includes the stop timeouts; where an agent needs less, shorten it with"
-    " `clusterctl resource update NAME --op stop timeout=5s`"
+    " `clusterctl resource update NAME --op stop timeout=DURATION`"
 )
 _VM_WATCHDOG = "the watchdog of a virtual machine stops while the machine is paused"
 _VM_WATCHDOG_HINT = (

@@ -223,8 +223,9 @@ def _stable_since(replicated: Replicated, local: LocalView) -> float | None:
 
 
 def _coordinator(replicated: Replicated, local: LocalView) -> NodeName | None:
-    """Return the coordinator; None if this node has no quorum."""
-    return replicated.coordinator if local.has_quorum else None
+    """Return the coordinator; None if this node cannot know the current one."""
+    is_known = local.has_quorum and local.node not in local.stalled
+    return replicated.coordinator if is_known else None
 
 
 def _quorum(local: LocalView) -> QuorumDocument:

@@ -116,13 +116,39 @@ def test_member_without_log_is_evicted_for_an_operation_until_it_gets_the_log(
         assert (problem["severity"], problem["text"]) == ("error", "node n3 is offline")
         assert problem["cause"] == "its heartbeats arrive, but it gets no Raft log"
     assert _problems(world, N3)[0]["text"].startswith("this node (n3) gets no Raft log")
-    assert _status(world, N3)["last_known"]
+    own = _status(world, N3)
+    assert own["last_known"]
+    assert own["coordinator"] is None
+    assert N3 not in own["resources"][0]["nodes"]
 
     world.passes = lambda *_: True
     world.run(3.0)
 
     assert _member(world).session == session + 1
     assert [_problems(world, each) for each in (N1, N2, N3)] == [[], [], []]
+
+
+def test_evicted_coordinator_without_log_shows_what_it_has_stopped() -> None:
+    world = three_with_vip()
+    assert (world.holders(), world.leader()) == ([N1], N1)
+
+    world.passes = lambda sender, to, event: (
+        not (
+            N1 in (sender, to)
+            and isinstance(event, RaftReceived)
+            and event.message.entries
+        )
+    )
+    world.kill(N1)
+    world.run(3.0)
+    world.start(N1)
+    world.computers[N1].active.clear()
+    world.run(2 * BOUND)
+
+    status = _status(world, N1)
+    assert status["coordinator"] is None
+    assert not any(each["coordinator"] for each in status["nodes"])
+    assert status["resources"][0]["nodes"] == []
 
 
 def test_member_whose_disk_hangs_is_reported_and_evicted_only_for_a_failure() -> None:

@@ -117,6 +117,24 @@ def test_cut_off_node_reports_a_stop_only_when_it_succeeded(live, state, text):
     assert text in found[1]
 
 
+@pytest.mark.parametrize(
+    ("is_releasing", "state", "text"),
+    [
+        (True, "started", "db may still be running on n2"),
+        (False, "stopped", "db was ended by force on n2, and its stop failed"),
+    ],
+)
+def test_killed_process_whose_stop_failed_is_stopped_once_the_guard_is_done(
+    is_releasing, state, text
+):
+    log = running(Release.PROCESS)
+
+    found = problems(log, unreleased=("db",), is_releasing=is_releasing)
+
+    assert found[0] == state
+    assert text in found[1]
+
+
 def test_cut_off_node_says_that_maintenance_keeps_resources_running():
     log = running(Release.PROCESS)
     log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))

@@ -336,6 +336,22 @@ def warn_two_nodes(loaded: Loaded, text: str, file: str, state: Replicated) -> L
     return _warn(loaded, [TWO_NODES], text, file, TWO_NODES_HINT)
 
 
+def warn_ended_notifications(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Warn if a clone loses `notify`; no preview shows whether its agent needs it."""
+    if (new := loaded.configuration) is None:
+        return loaded
+    messages = (
+        f"`{old.name}` no longer has `notify: true`; an agent that needs it, such as"
+        " pgsqlms or drbd, then fails on every node, which the preview cannot show"
+        for old in state.configuration.resources
+        if isinstance(old, Clone) and old.notify
+        if isinstance(clone := new.top_of(old.name), Clone) and not clone.notify
+    )
+    return _warn(loaded, messages, text, file, "check the agent's documentation first")
+
+
 def warn_large_main_plan(
     loaded: Loaded, text: str, file: str, state: Replicated
 ) -> Loaded:

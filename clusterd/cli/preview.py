@@ -16,6 +16,7 @@ from clusterd.cli.session import Session
 from clusterd.model.configuration import Configuration
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.replicated import Replicated
+from clusterd.views.new_checks import with_passing_checks
 from clusterd.wire.codec import from_data
 
 
@@ -49,6 +50,10 @@ def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScen
     """Return the scenario after a commit, which also ends all backoff pauses."""
     parsed = from_data(Configuration, configuration)
     status = end_pauses(Replicated(status=scenario.state.status)).status
+    changed = Replicated(
+        configuration=parsed, members=scenario.state.members, status=status
+    )
+    status = with_passing_checks(changed, scenario.state.configuration).status
     state = replace(scenario.state, configuration=parsed, status=status)
     return replace(scenario, state=state)
 

@@ -106,6 +106,18 @@ def find_check(
     return None
 
 
+def attached_checks(configuration: Configuration) -> dict[ResourceName, str]:
+    """Return the attribute of each check that a location constraint uses."""
+    ruled = (e for e in configuration.constraints if isinstance(e, RuledLocation))
+    checks = _checks(configuration)
+    used = {find_check(configuration, each) for each in ruled} if checks else set()
+    return {
+        each.name: attribute
+        for each in checks
+        if each.name in used and (attribute := _attribute(configuration, each))
+    }
+
+
 def _condition(attribute: str, score: int) -> Condition:
     """Match where the check passes, or for a negative score where it fails."""
     passes = Expression(attribute=attribute, operation="gt", value="0")

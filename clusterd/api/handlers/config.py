@@ -15,6 +15,7 @@ from clusterd.api.config_checks import (
     check_patterns,
     check_properties,
     check_script_paths,
+    warn_ended_notifications,
     warn_large_main_plan,
     warn_misdeclared_remotes,
     warn_non_members,
@@ -72,6 +73,7 @@ from clusterd.state.load_balancers.api_records import (
 from clusterd.state.protection import with_settings_in_force
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted
+from clusterd.views.new_checks import with_passing_checks
 from clusterd.views.protection import protection_documents
 from clusterd.wire.codec import to_data
 
@@ -408,6 +410,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_misdeclared_remotes(checked, text, file, backend.state())
     checked = warn_unselected_remotes(checked, text, file, backend.state())
     checked = warn_overridden_labels(checked, text, file, backend.state())
+    checked = warn_ended_notifications(checked, text, file, backend.state())
     checked = warn_two_nodes(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
@@ -440,7 +443,8 @@ async def _preview(
     command = Configure(text="", configuration=planned, adopted=_resource_names(adopt))
     simulated = simulate_commands(state, [command])
     try:
-        plan: list[str] | None = await preview_lines(context, simulated)
+        assumed = with_passing_checks(simulated, state.configuration)
+        plan: list[str] | None = await preview_lines(context, assumed)
     except RequestRefusedError:
         plan = None  # The diff is useful even without a plan.
     pair = (state.configuration, simulated.configuration)

@@ -27,7 +27,7 @@ from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE
 from clusterd.web.dashboard.live import Content, PageContext, Viewer, period, status_bar
 from clusterd.web.dashboard.placement import explain_placement, simulate_failure
-from clusterd.web.dashboard.templating import url
+from clusterd.web.dashboard.templating import is_fault, url
 from clusterd.web.dashboard.traffic import Traffic
 
 router = APIRouter(include_in_schema=False)
@@ -116,6 +116,12 @@ async def _overview(page: PageContext) -> Content:
         "node_counts": matrix.count_states(states.values()),
         "resource_counts": matrix.count_states(
             map(resource_state, status["resources"])
+        ),
+        # A clone serves with some of its instances; a group needs all members.
+        "running": sum(
+            e["state"] == "started"
+            or (e["state"] == "partial" and e["kind"] != "group")
+            for e in status["resources"]
         ),
         "risks": [each for each in status.get("protection", ()) if may_run_twice(each)],
         "incidents": _recent(page),
@@ -333,14 +339,19 @@ def _not_found(kind: str, name: str) -> Content:
     return Content("not_found.html", "Not found", variables, HTTPStatus.NOT_FOUND)
 
 
-def _recent(page: PageContext, names: Iterable[str] = ()) -> list[IncidentDocument]:
-    """Return the newest incidents except logins; with `names`, only theirs."""
+def _recent(
+    page: PageContext, names: Iterable[str] = ()
+) -> dict[str, list[IncidentDocument]]:
+    """Return the newest `faults` and other `changes`; with `names`, only theirs."""
     wanted = frozenset(names)
     events = [e for e in page.events if not e["kind"].startswith("user-token-")]
-    found = reversed(incidents(events))
-    return [e for e in found if not wanted or incident_concerns(e, wanted)][
-        :RECENT_INCIDENTS
-    ]
+    found: dict[str, list[IncidentDocument]] = {"faults": [], "changes": []}
+    for each in reversed(incidents(events)):
+        listed = found["faults" if is_fault(each) else "changes"]
+        is_wanted = not wanted or incident_concerns(each, wanted)
+        if is_wanted and len(listed) < RECENT_INCIDENTS:
+            listed.append(each)
+    return found
 
 
 def _with_links(

@@ -40,6 +40,13 @@ def tone(state: str) -> str:
     return _TONES.get(state.lower(), "idle")
 
 
+def is_fault(incident: IncidentDocument) -> bool:
+    """Tell whether anything went wrong in an incident."""
+    kinds = {each["kind"] for each in incident["entries"]}
+    is_cut_off = not kinds.isdisjoint(("thawed", "isolated"))
+    return is_cut_off or any(tone(each) in ("bad", "warn") for each in kinds)
+
+
 def incident_tone(incident: IncidentDocument) -> str:
     """Return the tone of an incident's worst event; `busy` for an operator's change."""
     tones = {tone(each["kind"]) for each in incident["entries"]}

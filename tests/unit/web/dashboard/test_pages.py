@@ -109,6 +109,8 @@ def test_every_page_renders(sites, scene, role):
         ("without_quorum", "/nodes/n2", "facts", "Unreachable since unknown"),
         ("without_quorum", "/resources/storage", "heading", "Started last known"),
         ("without_quorum", "/", "resource-counts", "Resources last known"),
+        ("healthy", "/", "recent", "no failure about this. Recent changes"),
+        ("failing", "/", "resource-counts", "6 of 6 running 3 started 3 partial"),
         ("waiting_for_fencing", "/nodes", "node-n2", "voter unknown"),
         ("waiting_for_fencing", "/resources/data", "runs-on", "no online node"),
         ("empty", "/", "matrix", "No resources yet"),

@@ -161,12 +161,13 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
             for leaf in before
             if leaf.active or not leaf.removed
         ],
-        summary=texts(
+        summary=_summary_texts(
             [
-                _with_display_names(each, world, describer)
+                _with_display_name(each, world, describer)
                 for each in decision.summary
                 if _takes_effect(each, simulation, done)
-            ]
+            ],
+            describer,
         ),
         steps=build_steps(execution, times, describer, simulation.codes),
         # After a failure, only the next transition ends the interruptions.
@@ -228,13 +229,19 @@ def _takes_effect(
     return isinstance(summary, NodeLine) or summary.resource in named
 
 
-def _with_display_names(summary: Line, world: World, describer: Describer) -> Line:
-    """Return a summary line with the user-facing resource name or fence action."""
-    if isinstance(summary, NodeLine):
-        return replace(
-            summary, mode=summary.mode and describer.fence_mode(summary.mode)
-        )
-    if summary.resource not in world.by_id:
+def _summary_texts(lines: Sequence[Line], describer: Describer) -> list[str]:
+    """Return the lines as text; without a fence device, a fencing is only a wait."""
+    return [
+        f"Wait for the lease of {each.node} to end"
+        if isinstance(each, NodeLine) and each.mode and not describer.has_fencing()
+        else text
+        for each, text in zip(lines, texts(lines), strict=True)
+    ]
+
+
+def _with_display_name(summary: Line, world: World, describer: Describer) -> Line:
+    """Return a summary line with the user-facing resource name."""
+    if isinstance(summary, NodeLine) or summary.resource not in world.by_id:
         return summary
     return replace(summary, resource=describer.name(world.by_id[summary.resource]))
 

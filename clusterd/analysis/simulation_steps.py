@@ -122,7 +122,8 @@ _TASK_LABELS = {
 def _describe_action(action: Action, describer: Describer) -> str:
     """Describe an action without its node."""
     if action.task == "stonith":
-        return f"fence ({describer.fence_mode(action.fence_mode)})"
+        is_fenced = describer.has_fencing()
+        return f"fence ({action.fence_mode})" if is_fenced else "wait for the lease"
     resource = _resource_name(action, describer)
     name = f" {resource}" if resource is not None else ""
     if action.task == "monitor" and not action.interval:

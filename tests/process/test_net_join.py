@@ -1,5 +1,6 @@
 """Joining a cluster over loopback: success and each kind of failure."""
 
+import asyncio
 import contextlib
 import dataclasses
 from collections.abc import AsyncIterator
@@ -215,6 +216,35 @@ def test_unreachable_members_are_skipped() -> None:
             enrolled = await join_as_node2(registrar.token(f"{LOOPBACK}:1", alive))
 
         assert enrolled.reply.raft_id == 2
+
+    run(scenario)
+
+
+def test_handshake_that_breaks_off_names_the_mtu(monkeypatch) -> None:
+    """The relay passes the certificates, and ends the next handshake."""
+    monkeypatch.setattr("clusterd.net.join.BUSY_TIMEOUT", 0.0)
+
+    async def copy(reader, writer) -> None:
+        with contextlib.suppress(ConnectionError), contextlib.closing(writer):
+            while data := await reader.read(65536):
+                writer.write(data)
+
+    async def scenario() -> None:
+        async with running_registrar() as registrar:
+            ports = [registrar.server.port]
+
+            async def relay(reader, writer) -> None:
+                if ports:
+                    source, sink = await asyncio.open_connection(LOOPBACK, ports.pop())
+                    await asyncio.gather(copy(reader, sink), copy(source, writer))
+                else:
+                    await reader.read(65536)
+                    writer.close()
+
+            async with await asyncio.start_server(relay, LOOPBACK, 0) as server:
+                address = f"{LOOPBACK}:{server.sockets[0].getsockname()[1]}"
+                with pytest.raises(JoinError, match="carries the interface's MTU"):
+                    await join_as_node2(registrar.token(address))
 
     run(scenario)
 

@@ -213,7 +213,7 @@ def apply(
     except ApiError as error:
         builds = [unavailable_builds(e["name"], error.fault.text) for e in builds]
     result = _result(builds, before, upgraded, fault.text if fault else "")
-    return _report(session, result, fault)
+    return _report(session, result, fault, is_for_all=not nodes)
 
 
 def _run_steps(
@@ -254,7 +254,11 @@ def _result(
 
 
 def _report(
-    session: Session, result: RollingUpgradeDocument, fault: Fault | None
+    session: Session,
+    result: RollingUpgradeDocument,
+    fault: Fault | None,
+    *,
+    is_for_all: bool,
 ) -> int:
     summary = [
         f"{title}: {abbreviate(names)}"
@@ -276,7 +280,7 @@ def _report(
         session.inform("The upgrade has halted. To continue, run this command again.")
         return fault.exit
     is_incomplete = result["pending"] or result["skipped"] or others
-    if result["upgraded"] and not is_incomplete:
+    if is_for_all and result["upgraded"] and not is_incomplete:
         session.inform(
             "Next, on each node that runs it: systemctl try-restart clusterd-web\nOnce"
             " you no longer need to downgrade: clusterctl cluster upgrade finalize"

@@ -148,7 +148,7 @@ def render_entry(
     """Render an entry's time, kind, text and cause."""
     stamp = format_timestamp(entry["at_wall"], calendar)
     kind = _kind(entry)
-    gap = " " * (15 - len(kind.text))
+    gap = " " * max(1, 15 - len(kind.text))
     text = "".join(_entry_parts(entry))
     indent = len(stamp) + 2 + len(kind.text) + len(gap)
     first, *rest = [text] if width is None else wrap_text(text, width - indent)

@@ -32,6 +32,9 @@ def render_simulation(document: SimulationDocument, width: int | None) -> Lines:
             line(Span("EVENT  ", Style.BOLD), each) for each in document["events"]
         ]
         lines += [BLANK_LINE]
+    if document["interruptions"]:
+        rows = map(_interruption, document["interruptions"])
+        lines += [*table(("INTERRUPTED", "FOR"), rows, width), BLANK_LINE]
     lines += table(
         ("NODE", "STATE", "AFTER", "KIND"), map(_node, document["nodes"]), width
     )
@@ -40,9 +43,6 @@ def render_simulation(document: SimulationDocument, width: int | None) -> Lines:
         lines += [line("  ", each) for each in document["summary"]]
     if document["steps"]:
         lines += [BLANK_LINE, *_steps(document["steps"], width)]
-    if document["interruptions"]:
-        rows = map(_interruption, document["interruptions"])
-        lines += [BLANK_LINE, *table(("INTERRUPTED", "FOR"), rows, width)]
     if document["stuck"]:
         has_failure = any(each["fails"] is not None for each in document["steps"])
         why = "skipped because of the failure" if has_failure else "blocked"

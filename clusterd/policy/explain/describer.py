@@ -42,8 +42,8 @@ class Describer(Protocol):
     def reasons(self, action: Action) -> tuple[Reason, ...]:
         """Return why an action is scheduled, the main reason first."""
 
-    def fence_mode(self, mode: str) -> str:
-        """Return the display name of a fencing mode (off, reboot or on)."""
+    def has_fencing(self) -> bool:
+        """Tell whether a lost node is fenced, instead of its lease being awaited."""
 
     def is_carried_out(self, action: Action) -> bool:
         """Tell whether an action of the graph would be dispatched now."""
@@ -107,9 +107,9 @@ class CibDescriber:
             return (Reason(text="it was requested", rule="ACT-92"),)
         return (obstacle(action) or _implied(action, action.resource),)
 
-    def fence_mode(self, mode: str) -> str:
-        """Return the mode as it is."""
-        return mode
+    def has_fencing(self) -> bool:
+        """Return True: Pacemaker has no leases."""
+        return True
 
     def is_carried_out(self, _: Action) -> bool:
         """Return True: every action of the graph is assumed to run."""

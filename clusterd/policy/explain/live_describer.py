@@ -105,10 +105,9 @@ class LiveDescriber:
             return replace(reason, text="already in progress")
         return reason
 
-    def fence_mode(self, mode: str) -> str:
-        """Return the mode; without a fence device, lease expiry takes its place."""
-        has_fencing = self._context.state.configuration.has_fencing
-        return mode if has_fencing else "lease expiry"
+    def has_fencing(self) -> bool:
+        """Tell whether there is a fence device."""
+        return self._context.state.configuration.has_fencing
 
     def is_carried_out(self, action: Action) -> bool:
         """Tell whether the coordinator would dispatch the action.

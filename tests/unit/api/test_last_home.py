@@ -68,6 +68,23 @@ def test_standby_is_refused_if_the_other_node_has_failed_the_resource(tmp_path):
     assert served.fault("standby", nodes=[home]).code == "E-LAST-HOME"
 
 
+def test_standby_of_a_primary_is_refused_only_if_its_address_would_stop(tmp_path):
+    text = """
+resources: {db: {agent: clusterd:Stateful}, ip: {agent: clusterd:Dummy}}
+clones: {dbs: {resource: db, promotable: true, synchronous-replicas: 1}}
+constraints:
+  colocation: [{resource: ip, with: dbs, with-role: promoted}]
+  order: [{first: dbs, first-action: promote, then: ip, then-action: start}]
+"""
+    served = Served(FakeBackend.with_nodes(*NODES, text=text), tmp_path)
+    served.backend.rate("db", n1=100, n2=-1, n3=-1)
+    assert served.fault("standby", nodes=["n1"]).code == "E-LAST-HOME"
+
+    served.backend.rate("db", n2=99, n3=98)
+    served.run(served.ask("standby", nodes=["n1"]))
+    assert ("n2", "ip") in served.backend.running
+
+
 def _tiers(kind, location, properties):
     """Return a cluster in which n1 has tier 5 and runs `vip`, and the others tier 1."""
     backend = kind.with_nodes(

@@ -43,6 +43,14 @@ def test_coordinator_goes_last_and_a_second_run_does_nothing(fleet, run):
     ]
 
 
+def test_next_steps_are_named_only_after_a_complete_upgrade(fleet, run):
+    first, rest = run(f"{APPLY} n2"), run(APPLY)
+
+    assert "upgrade finalize" not in first.stderr
+    assert "systemctl try-restart clusterd-web" in rest.stderr
+    assert "clusterctl cluster upgrade finalize" in rest.stderr
+
+
 def test_failure_halts_reports_the_state_and_can_be_resumed(fleet, run):
     fleet.broken = {("n3", "guard")}
 

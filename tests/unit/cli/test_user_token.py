@@ -37,6 +37,7 @@ def test_ui_prints_a_link_with_the_code_in_its_fragment(server, tmp_path):
     (done,) = console(server.path, tmp_path, "ui --role read")
 
     match = re.fullmatch(r"http://127.0.0.1:7440/login#code=(\w+)\n", done.stdout)
+    assert "systemctl enable --now clusterd-web" in " ".join(done.stderr.split())
     (code,) = server.backend.state().user_tokens
     assert code.digest == token_digest(match[1])
     assert (code.role.value, code.expires_wall - code.since_wall) == ("read", 60)
@@ -56,6 +57,14 @@ def test_invalid_request_creates_no_token(server, tmp_path, command, code):
     (done,) = console(server.path, tmp_path, command)
 
     assert (done.code, server.backend.state().user_tokens) == (code, ())
+
+
+def test_events_separate_a_long_kind_from_its_text(server, tmp_path):
+    commands = ("user create bob --role read", "user token bob", "events")
+
+    *_, events = console(server.path, tmp_path, *commands)
+
+    assert "user-token-created token " in events.stdout
 
 
 def test_tokens_need_a_finalized_upgrade(server, tmp_path):

@@ -173,7 +173,7 @@ class CoordinatorMachine:
             return []
         self._proposed.pop(_proposal_key(command), None)
         is_relevant = properties_of(command).replan is not Replan.NEVER
-        if is_relevant and not isinstance(command, Intend):
+        if is_relevant and not isinstance(command, Intend | ReportProxy):
             self._refusals.state_changed()
         self._switchovers.applied(command, context.state)
         effects: list[Effect] = []

@@ -133,18 +133,14 @@ def test_evicted_coordinator_without_log_shows_what_it_has_stopped() -> None:
     assert (world.holders(), world.leader()) == ([N1], N1)
 
     world.passes = lambda sender, to, event: (
-        not (
-            N1 in (sender, to)
-            and isinstance(event, RaftReceived)
-            and event.message.entries
-        )
+        not (N1 in (sender, to) and isinstance(event, RaftReceived))
     )
-    world.kill(N1)
-    world.run(3.0)
-    world.start(N1)
-    world.computers[N1].active.clear()
-    world.run(2 * BOUND)
+    world.until(lambda: world.state(N2).coordinator != N1, 3 * BOUND)
+    world.request(N2, StartMove(move=Move(resource=VIP, node=N2, source=N1)))
+    world.until(lambda: world.holders() == [N2], 3 * BOUND)
+    world.run(1.0)
 
+    assert world.state(N1).coordinator == N1
     status = _status(world, N1)
     assert status["coordinator"] is None
     assert not any(each["coordinator"] for each in status["nodes"])

@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -409,13 +410,33 @@ def test_stop_succeeds_only_when_the_device_is_free(disk: Resource) -> None:
     assert f"still in use by process {container.pid}" in refused[1].reason
 
 
-def test_another_mount_of_the_same_device_is_left_alone(
-    disk: Resource, tmp_path: Path
+@pytest.mark.parametrize("part", ["", "/lost+found"], ids=["whole", "part"])
+def test_stop_unmounts_a_bind_mount_that_is_no_resource(
+    disk: Resource, tmp_path: Path, part: str
 ) -> None:
     disk.run("start")
+    (other := tmp_path / "other").mkdir()
+    inside(disk, "mount", "--bind", disk.parameters["directory"] + part, str(other))
+
+    assert disk.run("stop").code == 0
+    assert "/other " not in inside(disk, "cat", "/proc/mounts")
+
+
+@pytest.mark.parametrize("owner", ["started", "probed", "earlier"])
+def test_another_owners_mount_of_the_same_device_is_left_alone(
+    disk: Resource, tmp_path: Path, owner: str
+) -> None:
     (tmp_path / "other").mkdir()
-    source = inside(disk, "findmnt", "-no", "SOURCE", disk.parameters["directory"])
-    inside(disk, "mount", source.strip(), str(tmp_path / "other"))
+    other = replace(disk.having(directory=str(tmp_path / "other")), instance="r2")
+    mount = ("mount", "-o", "loop", disk.parameters["device"], str(tmp_path / "other"))
+    if owner == "earlier":
+        inside(disk, *mount)
+    assert disk.having(fsck="no").run("start").code == 0
+    if owner == "probed":
+        inside(disk, *mount)
+        assert other.run("monitor").code == 0
+    elif owner == "started":
+        assert other.having(fsck="no").run("start").code == 0
 
     stopped = disk.run("stop")
 

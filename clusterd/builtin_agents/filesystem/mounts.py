@@ -54,6 +54,28 @@ def mounts_below(directory: str) -> list[Mount]:
     ]
 
 
+def later_copies(own: Mount) -> list[Mount]:
+    """Return the visible mounts of `own`'s files that were made after it, newest first.
+
+    Mounts below it, and those that /etc/fstab makes at boot, are left out.
+    """
+    mounts = all_mounts()
+    topmost = {each.directory: each for each in mounts}
+    found = []
+    for each in reversed(mounts):
+        if (each.directory, each.device) == (own.directory, own.device):
+            break
+        if each.device == own.device and _is_below(each.root, own.root):
+            found.append(each)
+    return [
+        each
+        for each in found
+        if topmost[each.directory] is each
+        and not _is_below(each.directory, own.directory)
+        and not is_mounted_at_boot(each.directory)
+    ]
+
+
 def is_mounted_at_boot(directory: str) -> bool:
     """Return whether /etc/fstab lists the directory without `noauto`."""
     lines = [line.split() for line in read_text("/etc/fstab").splitlines()]

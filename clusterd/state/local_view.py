@@ -121,6 +121,11 @@ class Link:
     loss: float = 0.0
     trouble: str = ""
 
+    @property
+    def is_rejected(self) -> bool:
+        """Whether the peer responds, but this node does not accept its certificate."""
+        return "the peer's certificate" in self.trouble
+
 
 RECOVER_HINT = (
     "start or reconnect the other node; only if it is permanently off: clusterctl"

@@ -128,8 +128,9 @@ def release(
 
 
 def retry_now(state: Replicated, clone: ResourceName, node: NodeName) -> Replicated:
-    """End the pause before the next command."""
-    return _store(state, replace(_record_of(state, clone, node), pause=0.0))
+    """End the pause before the next command, and the streak."""
+    record = _record_of(state, clone, node)
+    return _store(state, replace(record, pause=0.0, attempts=0, checks=0))
 
 
 def held_record(state: Replicated, node: NodeName, name: ResourceName) -> Rejoin | None:

@@ -256,6 +256,12 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
     if local.takeover is not None:
         cause = "; ".join(filter(None, (cause, local.takeover.obstacle)))
         hint = takeover_hint(local.takeover)
+    for each in local.links:
+        if each.peer in unseen and each.is_rejected:
+            # The peer runs, so neither a recovery nor a confirmation may be advised.
+            cause += f"; {each.peer} responds, but: {each.trouble}"
+            hint = "check this node's clock and certificate: clusterctl cluster health"
+            break
     return problem("no-quorum", "error", "quorum", text, cause, hint)
 
 

@@ -23,11 +23,9 @@ def rejoin_problems(state: Replicated, now_wall: float) -> Iterator[ProblemDocum
             text, cause = f"`rejoin-if` of {name} fails on {node}", record.error
             hint = retry
         elif record.operation is not None:
-            again = f" (attempt {record.attempts})" if record.error else ""
-            text = f"{name} is rejoining on {node}{again}"
-            cause = (
-                f"the last attempt failed: {record.error}" if again else record.cause
-            )
+            text, cause = f"{name} is rejoining on {node}", record.cause
+            if record.error:
+                cause = f"the last attempt failed: {record.error}"
             hint = f"wait; to cancel it: clusterctl resource ban {name} {node}"
         else:
             text = f"{name} has to rejoin on {node}"

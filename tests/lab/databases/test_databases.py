@@ -223,7 +223,8 @@ def test_servers_with_lost_commits_keep_their_data_after_a_forced_promotion(tmp_
         shell(lagging, "nft delete table inet slow")
         move = f"clusterctl move db {lagging.name} --override outdated --yes"
         waits = "clusterctl status | grep -q 'db has no promoted instance'"
-        shell(lagging, f"until {waits}; do sleep 1; done; {move}")
+        # It is refused while the notification of the primary's loss is running.
+        shell(lagging, f"until {waits} && {move}; do sleep 1; done")
 
         site.manager.online(complete)
         site.boot(primary)

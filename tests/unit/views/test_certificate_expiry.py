@@ -6,7 +6,7 @@ import pytest
 
 from clusterd.model.user import Role, User
 from clusterd.state.command import SetUser
-from clusterd.state.local_view import CertificateEnds
+from clusterd.state.local_view import CertificateEnds, Link
 from clusterd.state.replicated import Replicated
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.views.certificates import certificate_problems
@@ -105,3 +105,18 @@ def test_certificate_from_a_clock_that_was_ahead_is_an_error(ca_start, text, fix
 
     assert problem["text"].startswith(text)
     assert fix in problem["next"]
+
+
+@pytest.mark.parametrize(
+    ("trouble", "advises_recovery"),
+    [("no response", True), ("the peer's certificate is not valid yet", False)],
+)
+def test_no_recovery_is_advised_while_a_peer_responds(trouble, advises_recovery):
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    link = Link(peer="n2", address="n2:7447", state="down", trouble=trouble)
+    local = replace(backend.live(), has_quorum=False, heartbeat_ages={}, links=(link,))
+
+    found = status_document(backend.state(), local, backend.now_wall())["problems"][0]
+
+    assert ("cluster recover" in found["next"]) is advises_recovery
+    assert (trouble in found["cause"]) is not advises_recovery

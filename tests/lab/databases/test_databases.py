@@ -225,6 +225,7 @@ def test_servers_with_lost_commits_keep_their_data_after_a_forced_promotion(tmp_
         waits = "clusterctl status | grep -q 'db has no promoted instance'"
         # It is refused while the notification of the primary's loss is running.
         shell(lagging, f"until {waits} && {move}; do sleep 1; done")
+        wait_until("the promotion", site.primary, timeout=TIMEOUT, interval=0.5)
 
         site.manager.online(complete)
         site.boot(primary)

@@ -306,7 +306,7 @@ def _backoff_reason(
     if not fencing.is_pending or fencing.by_operator or not fencing.stops_resources:
         return ""
     backoff = Backoff()
-    backoff.load_history(state.fencings, 0.0)
+    backoff.load_history(state.fencings, now, now)
     return backoff.hold(fencing.target, now, settings)[1]
 
 

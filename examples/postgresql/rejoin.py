@@ -155,7 +155,7 @@ class Server:
 
     def is_stuck(self) -> bool:
         """Tell whether the running replica neither streams nor replays any WAL."""
-        host, port = parameter("pghost", "/tmp"), parameter("pgport", "5432")  # noqa: S108  # The agent's default.
+        port, host = (self.data / "postmaster.pid").read_text().splitlines()[3:5]
         local = f"host={host} port={port} dbname=postgres"
         replayed, receivers = set(), []
         for _ in range(SAMPLES):

@@ -67,8 +67,6 @@ class Server:
             "bindir": BIN,
             "pgdata": self.config,
             "datadir": self.data,
-            "pghost": self.directory,
-            "pgport": self.port,
             **{f"CRM_meta_rejoin_{name}": each for name, each in meta.items()},
         }
         environment = {f"OCF_RESKEY_{name}": str(each) for name, each in values.items()}

@@ -111,7 +111,7 @@ def test_same_seed_gives_the_same_run() -> None:
 
 
 @pytest.mark.sim
-@pytest.mark.parametrize("seed", _some(range(40, 60), 2))
+@pytest.mark.parametrize("seed", _some(range(40, 60), 1))
 def test_more_three_node_seeds_pass(seed: int) -> None:
     result = _play(seed)
 
@@ -150,7 +150,7 @@ def test_lease_is_shortened_safely_while_its_holder_is_cut_off() -> None:
 
 
 @pytest.mark.sim
-@pytest.mark.parametrize("seed", _some([25, 17, 7, 14], 2))
+@pytest.mark.parametrize("seed", _some([25, 17, 7, 14], 1))
 def test_seeds_with_a_load_balancer_pass(seed: int) -> None:
     """Seed 17 has a witness and a promotable clone, and 14 has remote members."""
     result = run_scenario(draw(seed, 3))

@@ -93,6 +93,7 @@ class Site:
         self._wait(
             "two replicas",
             lambda: self._is_whole() and self.manager.is_ready(self.hosts.hosts["n1"]),
+            interval=2.5,  # Each look starts several programs.
         )
 
     def repair(self):
@@ -186,9 +187,11 @@ class Site:
         except (LabError, subprocess.TimeoutExpired):
             return ""
 
-    def _wait(self, what, condition):
+    def _wait(self, what, condition, interval=0.5):
         try:
-            wait_until(what, condition, timeout=TIMEOUT, interval=0.5, error=LabError)
+            wait_until(
+                what, condition, timeout=TIMEOUT, interval=interval, error=LabError
+            )
         except LabError as error:
             alive = next(each for each in self.hosts.rack.hosts if each.pid is not None)
             error.add_note(self.manager.describe(alive))

@@ -135,7 +135,7 @@ class Server:
     def timelines(self) -> dict[int, int]:
         """Return where each timeline of the primary ends, if it is our database."""
         system, timeline, lsn = self.identify_primary()
-        # A primary that was initialized anew must not replace the last real copy.
+        # A primary that was reinitialized must not replace the last real copy.
         own = (
             system
             if self.is_unfinished

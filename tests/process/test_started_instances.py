@@ -33,6 +33,8 @@ test -e "$OCF_RESKEY_place.busy" && exit 1
 rm -f "$OCF_RESKEY_place"
 """
 TEXT = """\
+cluster:
+  properties: {{failure-retry: false}}  # A repeated stop would race with the cleanup.
 resources:
   db: {{agent: "test:Replica", params: {{place: {place}}}}}
 clones:

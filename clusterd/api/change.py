@@ -26,6 +26,7 @@ from clusterd.api.state_parts import scheduler_state
 from clusterd.model.names import NodeName
 from clusterd.model.transition import ActionKind
 from clusterd.state.command import Command, Forget, StartMove
+from clusterd.state.prediction import state_after_notifications
 from clusterd.state.replicated import Replicated
 from clusterd.views.failover import replication_warnings
 from clusterd.wire.codec import to_data
@@ -163,6 +164,7 @@ async def _preview_move(
     context: RequestContext, command: StartMove, simulated: Replicated
 ) -> list[str]:
     """Plan twice: once for the move, and once to check that it would not revert."""
+    simulated = state_after_notifications(simulated)
     transition = await context.plan(simulated)
     node = move_destination(command.move, transition, simulated)
     moved = state_after_move(command.move, node, transition, simulated)

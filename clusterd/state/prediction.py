@@ -11,7 +11,7 @@ from clusterd.state.membership import release
 from clusterd.state.operations import intend
 from clusterd.state.promotions import track_promotions
 from clusterd.state.replicated import Replicated
-from clusterd.state.results import forget, record
+from clusterd.state.results import NOTIFY, forget, record
 
 _FUTURE_TERM = 10**9
 """Above any real term: the scheduler orders operations by the term in their IDs."""
@@ -35,6 +35,18 @@ def state_after(state: Replicated, transition: Transition) -> Replicated:
     for action in transition.actions:
         state = _execute(state, action)
     return replace(track_promotions(state), index=state.index + 1)
+
+
+def state_after_notifications(state: Replicated) -> Replicated:
+    """Return the state after the pending clone notifications, whatever their results.
+
+    Until then, a plan leaves out the actions of their clones.
+    """
+    for history in state.status.history.values():
+        for operation in history.pending:
+            if operation.operation == NOTIFY:
+                state = _succeed(state, operation)
+    return state
 
 
 def _execute(state: Replicated, action: Action) -> Replicated:

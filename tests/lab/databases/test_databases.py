@@ -223,8 +223,7 @@ def test_servers_with_lost_commits_keep_their_data_after_a_forced_promotion(tmp_
         shell(lagging, "nft delete table inet slow")
         move = f"clusterctl move db {lagging.name} --override outdated --yes"
         waits = "clusterctl status | grep -q 'db has no promoted instance'"
-        # It is refused while the notification of the primary's loss is running.
-        shell(lagging, f"until {waits} && {move}; do sleep 1; done")
+        shell(lagging, f"until {waits}; do sleep 1; done; {move}")
         wait_until("the promotion", site.primary, timeout=TIMEOUT, interval=0.5)
 
         site.manager.online(complete)

@@ -14,13 +14,14 @@ from clusterd.api.preview import (
 )
 from clusterd.model.cib import CibConstraint
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.status import Hold, HoldKind, Move, Operation
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.policy.plan import plan
 from clusterd.state.activity import is_active
-from clusterd.state.command import Configure, SetHold, StartMove
+from clusterd.state.command import Configure, Intend, SetHold, StartMove
 from clusterd.state.replicated import Replicated
 from tests.fakes.backend import CONFIGURATION, START_WALL, FakeBackend
+from tests.unit.api.test_server import Served
 
 N1, N2 = NodeName("n1"), NodeName("n2")
 VIP = ResourceName("vip")
@@ -141,6 +142,29 @@ def test_move_off_a_lost_node_is_predicted_to_follow_its_fencing() -> None:
 
     assert is_active(there.status.of(N2, VIP))
     assert there.status.moves == ()
+
+
+@pytest.mark.parametrize("notified", ["n1", "n2", "n3"])
+def test_switchover_is_accepted_while_a_notification_is_pending(tmp_path, notified):
+    text = """
+resources: {db: {agent: clusterd:Stateful}}
+clones: {dbs: {resource: db, promotable: true, notify: true}}
+"""
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
+    backend.rate("db", n1=10, n2=5, n3=5)
+    state, served = backend.state(), Served(backend, tmp_path)
+    notify = Operation(
+        operation_id="late",
+        node=notified,
+        session=state.member(notified).session,
+        instance=state.status.of(notified, "db").instance,
+        operation="notify",
+    )
+    assert backend.commit(Intend(operations=(notify,), planned_at=state.index)).detail
+
+    answer = served.run(served.ask("move", resource="dbs", node="n2", dry_run=True))
+
+    assert any(e.startswith("promote") and "on n2" in e for e in answer["plan"])
 
 
 def test_runtime_constraint_does_not_hide_a_predicted_start() -> None:

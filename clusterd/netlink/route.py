@@ -23,7 +23,8 @@ from clusterd.netlink.messages import (
 
 # linux/rtnetlink.h
 RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR = 20, 21, 22
-_RTM_GETLINK, _RTM_GETROUTE = 18, 26
+_RTM_GETLINK, _RTM_NEWROUTE, _RTM_DELROUTE, _RTM_GETROUTE = 18, 24, 25, 26
+_RTMSG = struct.Struct("=BBBBBBBBI")
 # linux/if_addr.h
 _IFADDRMSG = struct.Struct("=BBBBI")
 _CACHEINFO = struct.Struct("=IIII")
@@ -43,7 +44,9 @@ _IFLA_PROP_LIST = 52
 _INFO_KIND, _INFO_DATA, _VRF_TABLE = 1, 2, 1
 _IFF_UP, _IFF_LOOPBACK, _IFF_NOARP, _IFF_LOWER_UP = 0x1, 0x8, 0x80, 0x10000
 _RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_TABLE, _RTA_VIA = 1, 4, 5, 15, 18
+_RTA_PRIORITY, _RTA_EXPIRES = 6, 23
 _TYPE_UNICAST = 1
+_UNUSED_METRIC = 0xFFFFFF63
 
 FOREVER = 0xFFFFFFFF
 """The kernel's value for an unlimited lifetime."""
@@ -245,10 +248,26 @@ class RouteSocket:
         everything = _NDMSG.pack(family, 0, 0)
         entries = self._requests.dump(_RTM_GETNEIGH, everything, containing=target)
         if (family, link.index, _NUD_INCOMPLETE) in map(_NDMSG.unpack_from, entries):
+            if family == _socket.AF_INET6:
+                self._invalidate_cached_routes(ip, link)
             entry = _NDMSG.pack(family, link.index, _NUD_STALE) + target
             resolved = entry + attribute(_NDA_LLADDR, link.mac)
             self._request(_RTM_NEWNEIGH, NLM_F_REPLACE, resolved)
             self._request(_RTM_DELNEIGH, 0, entry)
+
+    def _invalidate_cached_routes(self, ip: bytes, link: Link) -> None:
+        """Make sockets look up their route to a new local IPv6 address again.
+
+        The kernel does that only after DAD. Otherwise a socket keeps its route from the
+        main table until that changes, so a host route is added there and deleted.
+        """
+        header = (_socket.AF_INET6, 128, 0, 0, TABLE_MAIN, MARK, 0, _TYPE_UNICAST, 0)
+        route = _RTMSG.pack(*header) + attribute(_RTA_DST, ip)
+        route += attribute(_RTA_OIF, struct.pack("=I", link.index))
+        route += attribute(_RTA_PRIORITY, struct.pack("=I", _UNUSED_METRIC))
+        expiry = attribute(_RTA_EXPIRES, struct.pack("=I", 5))  # In case of a SIGKILL.
+        self._request(_RTM_NEWROUTE, NLM_F_CREATE, route + expiry)
+        self._request(_RTM_DELROUTE, 0, route)
 
     def _request(self, kind: int, flags: int, body: bytes) -> None:
         try:
@@ -385,7 +404,7 @@ def _vrf_table(data: bytes) -> int:
 
 
 def _route(body: bytes, wanted: int) -> Route | None:
-    _, prefix, _, _, table, _, _, kind, _ = struct.unpack_from("=BBBBBBBBI", body)
+    _, prefix, _, _, table, _, _, kind, _ = _RTMSG.unpack_from(body)
     attributes = parse_attributes(body[12:])
     if _RTA_TABLE in attributes:
         (table,) = struct.unpack("=I", attributes[_RTA_TABLE])

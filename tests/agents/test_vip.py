@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.reserved_addresses import ReservedAddresses
+from scripts.lab.waiting import wait_until
 from tests.agents.fake_guard import FakeGuard
 from tests.agents.namespaces import Machine, listening, machine, two_machines
 from tests.agents.runner import AGENTS, Resource
@@ -672,6 +673,10 @@ def test_local_client_that_connects_before_the_start_succeeds(
     # Resolution must outlast a slow start.
     settings = [f"net.ipv{n}.neigh.eth0.mcast_solicit=30" for n in (4, 6)]
     left.run("sysctl", "-w", *settings)
+    # The end of DAD would invalidate the client's cached route by itself.
+    link_local = ("ip", "-6", "address", "show", "eth0", "scope", "link", "-tentative")
+    wait_until("the link-local address", lambda: left.run(*link_local), timeout=30.0)
+    routes = left.run("ip", "-6", "route")
     command = [*left.inside, sys.executable, "-c", EARLY_CONNECTION, ip]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client:
         assert client.stdout is not None
@@ -683,3 +688,4 @@ def test_local_client_that_connects_before_the_start_succeeds(
 
         assert started.code == 0
         assert client.wait() == 0
+    assert left.run("ip", "-6", "route") == routes

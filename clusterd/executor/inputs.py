@@ -85,6 +85,8 @@ class AgentExited:
     runner did not look. It reports a stop that leaves something as a failure."""
     removed: tuple[str, ...] | None = None
     """For `RunAgent.forced`: what the runner ended by force. None: not known."""
+    is_resource_gone: bool = False
+    """The agent timed out, and nothing is left of a resource of class `process`."""
 
     @property
     def was_started(self) -> bool:

@@ -22,6 +22,7 @@ from clusterd.executor.effects import (
     Report,
     Unwatch,
 )
+from clusterd.executor.hung_agents import HungAgents
 from clusterd.executor.inputs import (
     Adopt,
     AgentExited,
@@ -86,6 +87,7 @@ class ExecutorMachine:
         self._running: dict[str, ResourceQueue] = {}
         self._limit = ConcurrencyLimit(cores)
         self._parameters = ActiveParameters()
+        self._hung_agents = HungAgents()
         self._reports = UncommittedResults()
         self._known = BoundedSet(_KNOWN_MAX)
         self._abandoned = BoundedSet(_KNOWN_MAX)
@@ -109,6 +111,7 @@ class ExecutorMachine:
     def forget(self, instance: InstanceName) -> None:
         """Drop what is remembered of a deleted resource."""
         self._parameters.forget(instance)
+        self._hung_agents.forget(instance)
 
     def deadline(self) -> float | None:
         """Return when the next `Wake` is needed, or None."""
@@ -307,6 +310,7 @@ class ExecutorMachine:
         self._touch(queue)
         job = queue.running.job
         self._limit.record_exit(job, exited, now)
+        self._hung_agents.record_exit(job, exited)
         self._finish_run(job.run)
         queue.running = None
         if not exited.was_started and (again := job.delayed()):
@@ -398,7 +402,19 @@ class ExecutorMachine:
                 )
                 self._report(result, (), now)
                 continue
-            self._start_job(queue, job, now)
+            self._start_job(queue, self._limit_timeout(job), now)
+
+    def _limit_timeout(self, job: Job) -> Job:
+        limited = self._hung_agents.limit_timeout(job)
+        if limited is not job:
+            text = (
+                f"{job.operation.instance} has no process and its agent hangs; the"
+                f" timeout of {job.operation.operation} is"
+                f" {limited.operation.timeout:g} s instead of"
+                f" {job.operation.timeout:g} s"
+            )
+            self._log("timeout-shortened", Level.NOTICE, text)
+        return limited
 
     def _start_job(self, queue: ResourceQueue, job: Job, now: float) -> None:
         queue.running = RunningJob.started(job, now)

@@ -424,4 +424,5 @@ def _exited(message: protocol.Exited) -> AgentExited:
         evidence_detail=message.evidence_detail,
         leftovers=message.leftovers,
         removed=message.removed,
+        is_resource_gone=message.is_resource_gone,
     )

@@ -140,6 +140,8 @@ class Exited:
     removed: tuple[str, ...] | None = None
     """For `Run.forced`: the processes and addresses that the runner ended by force.
     None: not known."""
+    is_resource_gone: bool = False
+    """The agent timed out, and nothing is left of a resource of class `process`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

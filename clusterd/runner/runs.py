@@ -3,6 +3,7 @@
 import socket
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -342,6 +343,8 @@ class RunManager:
     def _finish(self, request: Run, result: Exited, group: int = 0) -> None:
         """Report the end of a run; `group` is its agent's process group, if any."""
         result = self._address_leases.after_call(request, result)
+        if result.timed_out and self._leftovers.has_exited(request, group):
+            result = replace(result, is_resource_gone=True)
         self._inspected.add(request.run)
         report = partial(self._report, request)
         self._leftovers.finish(

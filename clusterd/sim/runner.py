@@ -254,6 +254,7 @@ class Runner:
         is_checked = is_exclusive and request.action == "stop"
         leftovers = host.leftovers(name) if is_checked else None
         is_false = bool(leftovers) and status == 0
+        has_exited = host.kind_of(name) is Kind.PROCESS and not host.has_process(name)
         run.result = AgentExited(
             run=run.request.run,
             status=1 if is_false else status,
@@ -261,6 +262,7 @@ class Runner:
             leftovers=leftovers,
             signal=signal,
             timed_out=timed_out,
+            is_resource_gone=timed_out and is_exclusive and has_exited,
             too_late=too_late,
             duration=max(0.0, real - run.begun),
             wall=host.clock.wall(real),

@@ -529,6 +529,27 @@ def test_forced_stop_that_fails_or_times_out_reports_nothing_left(node, name, sc
     assert node.count("sleep 1008") == 0
 
 
+def test_timeout_tells_whether_the_resource_has_exited(any_node, name):
+    def is_gone(action, **fields):
+        script, fields = "sleep 1011 & sleep 1011", {"timeout": 0.3, **fields}
+        result = any_node.script(name, action, script, inspect=False, fields=fields)
+        assert result.timed_out
+        return result.is_resource_gone
+
+    assert not is_gone("monitor")  # Its class is unknown.
+    any_node.script(name, "start", DAEMON)
+    assert not is_gone("monitor")
+
+    any_node.kill(name)
+
+    assert is_gone("monitor")
+    assert is_gone("demote")
+    assert not is_gone("monitor", release="stop")
+    any_node.script(name, "notify", DAEMON, inspect=False)
+    assert not is_gone("demote", release="")
+    any_node.kill(name)
+
+
 def test_stop_waits_for_a_process_that_exits_late_and_spares_epmd(any_node, name):
     gate = f"/run/{name}"
     any_node.sh(f"mkdir {gate}.d; cp /bin/sleep {gate}.d/epmd")

@@ -9,7 +9,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from clusterd.host.cgroups import cgroup_members
@@ -25,7 +25,7 @@ from clusterd.runner.evidence.claims import (
 )
 from clusterd.runner.evidence.processes import ProcessFinder, service_processes
 from clusterd.runner.evidence.storage import storage_mounts
-from clusterd.runner.evidence.store import STOPPED_CODES, printable
+from clusterd.runner.evidence.store import PROCESS, STOPPED_CODES, printable
 from clusterd.runner.loop import Loop
 from clusterd.runner.settings import Settings
 
@@ -49,6 +49,8 @@ _MONITORS_MAX = 16
 class _Leftover:
     text: str
     is_owned: bool = True
+    group: int | None = field(default=None, compare=False)
+    """The process group, if it is a process."""
 
 
 class LeftoverCheck:
@@ -110,6 +112,20 @@ class LeftoverCheck:
         with suppress(OSError):
             return self._footprint(request).needs_stop_action
         return False
+
+    def has_exited(self, request: Run, agent_group: int) -> bool:
+        """Return whether nothing is left of a resource that had only processes.
+
+        `agent_group` has just been killed, and its processes may not have exited yet.
+        """
+        try:
+            footprint = self._footprint(request)
+        except OSError:
+            return False
+        if footprint.found != PROCESS or footprint.explicit not in ("", PROCESS):
+            return False
+        found = self._look(request, is_thorough=True)
+        return found is not None and all(each.group == agent_group for each in found)
 
     def ignore_monitor(self, request: Run, group: int) -> None:
         """Exempt the process group of a killed monitor, which may hang on a disk."""
@@ -254,7 +270,9 @@ class LeftoverCheck:
         monitors = self._killed_monitors.get(request.instance, ())
         for each in service_processes(pids):
             if each.group not in monitors:
-                yield _Leftover(f"process {each.pid} ({each.command})")
+                yield _Leftover(
+                    f"process {each.pid} ({each.command})", group=each.group
+                )
 
     def _objects(self, request: Run) -> Iterator[_Leftover]:
         footprint = self._footprint(request)

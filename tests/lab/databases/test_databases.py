@@ -194,6 +194,20 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
 
 
 @pytest.mark.long
+def test_primary_that_dies_of_a_full_disk_fails_over_and_rejoins(tmp_path):
+    with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        former = site.primary()
+
+        faults.disk_full(site)
+        site.await_whole()
+
+        assert site.primary() is not former
+        assert site.result()[1:] == (0, 0)
+        log = shell(former, "journalctl -u clusterd")
+        assert "the timeout of demote is 10 s instead of 120 s" in log
+
+
+@pytest.mark.long
 def test_replica_that_crashes_before_a_standby_returns_without_a_cleanup(tmp_path):
     with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
         replica = site.others(site.primary())[0]

@@ -133,12 +133,12 @@ class Pair:
     def _campaign_on_contact(self, partner: Member, context: Context) -> None:
         """Spare the election timeout when the partner is back; one of the two asks."""
         peer, own = self._membership.peers.get(partner.name), self._driver.saved
-        if (
-            self._driver.leader
-            or peer.saved is None
-            or context.now < self._campaign_due
-            or context.now - peer.heard_since > context.timing.loss
-        ):
+        if peer.saved is None or context.now - peer.heard_since > context.timing.loss:
+            return
+        # Its last heartbeat may have been queued before it stepped down. If it still
+        # leads, it ignores the pre-vote.
+        self._driver.forget_silent_leader()
+        if self._driver.leader or context.now < self._campaign_due:
             return
         theirs = (peer.saved.last_term, peer.saved.last_index, own.raft_id)
         if (own.last_term, own.last_index, partner.raft_id) > theirs:

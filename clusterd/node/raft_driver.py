@@ -340,6 +340,11 @@ class RaftDriver:
         if self.is_log_verified and self._raft.status().role is not Role.CANDIDATE:
             self._raft.campaign()
 
+    def forget_silent_leader(self) -> None:
+        """Allow an election before its timeout, if the leader's heartbeat is late."""
+        if self._raft.has_missed_heartbeat:
+            self._raft.forget_leader()
+
     def request_leadership(self) -> None:
         """Ask the leader to transfer leadership to this node; it may not happen."""
         self._raft.transfer(self._settings.raft_id)

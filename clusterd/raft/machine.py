@@ -97,6 +97,14 @@ class RaftMachine:
         self._replica.config = replace(self._replica.config, heartbeat_ticks=ticks)
 
     @property
+    def has_missed_heartbeat(self) -> bool:
+        """Whether this follower's leader has been silent for a heartbeat interval."""
+        replica = self._replica
+        is_following = replica.role is Role.FOLLOWER and replica.leader != NOBODY
+        is_silent = replica.election_elapsed >= replica.config.heartbeat_ticks
+        return is_following and is_silent
+
+    @property
     def quiet_ticks(self) -> int:
         """The number of upcoming ticks that will have no effect."""
         replica, config = self._replica, self._replica.config

@@ -5,7 +5,7 @@ import pytest
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState
 from clusterd.model.status import Hold, HoldKind
-from clusterd.node.inputs import RaftReceived, RemovalReported
+from clusterd.node.inputs import LeadershipRequested, RaftReceived, RemovalReported
 from clusterd.state.command import (
     CleanUp,
     ClearHold,
@@ -114,6 +114,27 @@ def test_one_holder_remains_on_contact_and_announces(holder, seconds):
     assert any(at >= resolved for at, _ in world.computers[holder].announced)
     assert "isolated" in {each.kind for each in world.state(N1).history}
     assert problems(world, N1).keys() == {"no-failover"}
+
+
+@pytest.mark.parametrize("leader", [N1, N2])
+def test_queued_heartbeat_of_a_former_leader_does_not_keep_two_holders(leader):
+    world, queued = pair(SITE % N1), []
+    world.feed(leader, LeadershipRequested())
+    world.run(3.0)
+    assert world.leader() == leader
+
+    def hold_back(sender, _to, event):
+        if sender == leader and isinstance(event, RaftReceived):
+            queued.append(event)
+
+    world.passes = hold_back
+    world.run(4.5)
+    assert world.holders() == [N1, N2]
+
+    world.passes = lambda *_: True
+    world.feed(other(leader), queued[0])
+
+    world.until(lambda: world.holders() == [N1], 1.2)
 
 
 @pytest.mark.parametrize("is_clean", [False, True])

@@ -208,7 +208,9 @@ class PeerServer:
     ) -> tuple[Caller, int]:
         async with asyncio.timeout(CONNECT_DEADLINE):
             data = await context.read()
-        hello = frame_from_bytes(data) if isinstance(data, bytes) else None
+        if not isinstance(data, bytes):  # One of its overlapping attempts was faster.
+            await context.abort(grpc.StatusCode.CANCELLED, "closed before a handshake")
+        hello = frame_from_bytes(data)
         if not isinstance(hello, Hello):
             await self._refuse(
                 context,

@@ -243,6 +243,23 @@ def test_stream_without_hello_is_rejected() -> None:
     run(scenario)
 
 
+def test_abandoned_connection_attempt_is_not_logged() -> None:
+
+    async def scenario() -> None:
+        one = Endpoint(N1)
+        async with (
+            running(one),
+            open_channel(one.address, N1, credentials(N2)) as channel,
+        ):
+            call = channel.stream_stream(StreamKind.LINK.method, None, None)(None)
+            await call.done_writing()
+
+            assert await call.code() is grpc.StatusCode.CANCELLED
+            assert one.notes == []
+
+    run(scenario)
+
+
 def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
 
     async def scenario() -> None:

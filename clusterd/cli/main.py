@@ -1,5 +1,6 @@
 """Entry point of `clusterctl`: dispatch commands and map errors to exit codes."""
 
+import gc
 import re
 import signal
 import sys
@@ -154,6 +155,7 @@ def main() -> None:
     except KeyboardInterrupt:
         inform("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)
+    gc.freeze()  # Otherwise Python scans all modules several times as it exits.
     sys.exit(code)
 
 

@@ -46,7 +46,6 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
     with contextlib.suppress(OSError):
         os.nice(NICENESS)
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # The kernel reaps the workers.
-    gc.freeze()
     writer = InputWriter(directory) if directory is not None else None
     planned: Planned | None = None
     with socket.socket(fileno=descriptor) as channel, channel.makefile("rb") as stream:

@@ -10,7 +10,6 @@ import hashlib
 import re
 from dataclasses import dataclass
 from enum import Enum, auto
-from xml.sax.saxutils import escape
 
 from clusterd.model.cib import HistoryOp, RecordedDigest
 from clusterd.model.integers import clamped_int
@@ -47,7 +46,8 @@ _FENCING_OWN = frozenset({"provides", "stonith-timeout"})
 """Parameters that the fencer consumes itself, in addition to `pcmk_*`."""
 _SECURE_SINCE = (3, 16, 0)
 """The feature set from which secure digests cover operations' own attributes."""
-_QUOTED = {'"': "&quot;"}
+_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;"})
+"""Not `xml.sax.saxutils`, which imports `urllib.request`."""
 
 
 class DigestMatch(Enum):
@@ -283,6 +283,6 @@ def _feature_set(entry: HistoryOp) -> tuple[int, ...]:
 def xml_digest(attributes: dict[str, str]) -> str:
     """Hash attributes as one XML element: leading blank, names sorted, newline."""
     ordered = sorted(attributes.items(), key=lambda item: item[0].encode())
-    text = "".join(f' {name}="{escape(value, _QUOTED)}"' for name, value in ordered)
+    text = "".join(f' {name}="{value.translate(_ESCAPES)}"' for name, value in ordered)
     line = f" <parameters{text}/>\n"
     return hashlib.md5(line.encode(), usedforsecurity=False).hexdigest()

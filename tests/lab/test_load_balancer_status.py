@@ -7,7 +7,7 @@ import pytest
 from scripts.lab.topology import VIP
 from tests.lab.balanced_cluster import TIMEOUT, balanced_cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = pytest.mark.lab
 
 BLOCK_MEMBERS = """
 add table ip test
@@ -61,6 +61,7 @@ def test_address_leaves_a_node_that_reaches_no_member(balanced):
     assert balanced.holder() is second is not first
 
 
+@pytest.mark.long
 def test_foreign_haproxy_is_a_problem_and_stops_nothing(balanced):
     cluster, holder = balanced.cluster, balanced.holder()
     config = cluster.lab.directory / "foreign.cfg"

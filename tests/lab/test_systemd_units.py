@@ -96,7 +96,9 @@ def test_start_timeout_cancels_the_job(host: SystemdHost) -> None:
     assert host.state("never") == "inactive"
 
 
-@pytest.mark.parametrize("then", ["monitor", "start", "stop"])
+@pytest.mark.parametrize(
+    "then", ["monitor", "start", pytest.param("stop", marks=pytest.mark.long)]
+)
 def test_queued_start_is_blocked_at_lease_expiry(host: SystemdHost, then: str) -> None:
     """There is no process to kill yet. A start or a stop lifts the block."""
     start = "CLUSTERD_RESOURCE=it $0 -m clusterd.runner.unit queued start"
@@ -120,7 +122,12 @@ def test_queued_start_is_blocked_at_lease_expiry(host: SystemdHost, then: str) -
 
 
 @pytest.mark.parametrize(
-    ("name", "unit"), [("web", "web"), ("www", "web"), ("lots@7", "many@7")]
+    ("name", "unit"),
+    [
+        pytest.param("web", "web", marks=pytest.mark.long),
+        ("www", "web"),
+        ("lots@7", "many@7"),
+    ],
 )
 def test_unit_configured_by_alias_is_killed_at_lease_expiry(
     host: SystemdHost, name: str, unit: str

@@ -76,10 +76,14 @@ class LocalDaemon:
         start_all([self], *more)
         self.wait("clusterctl", lambda: self.ctl("status").returncode != UNREACHABLE)
 
+    def _request_status(self) -> StatusDocument:
+        """Ask the socket: `clusterctl` in a loop would keep a core busy."""
+        client = LocalClient(str(self.directory / "run/api.sock"))
+        return cast("StatusDocument", client.request("status"))
+
     def _responds(self) -> bool:
-        """Ask the socket: `clusterctl` in a loop would cost as much as the start."""
         try:
-            LocalClient(str(self.directory / "run/api.sock")).request("status")
+            self._request_status()
         except ApiError as error:
             return error.fault.exit != UNREACHABLE
         return True
@@ -161,7 +165,9 @@ class LocalDaemon:
         return self.ctl("config", "apply", str(file), "--yes", "--no-wait")
 
     def status(self) -> StatusDocument:
-        """Return the status document."""
+        """Return the status document, or else the error that `clusterctl` prints."""
+        with contextlib.suppress(ApiError):
+            return self._request_status()
         done = self.ctl("status", "-o", "json")
         return cast("StatusDocument", json.loads(done.stdout))
 

@@ -28,24 +28,18 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
 @pytest.mark.parametrize(
     ("mutant", "laws"),
     [
-        ("starts-before-proof", {"at-most-one"}),
         pytest.param("tells-no-guard", {"at-most-one"}, marks=pytest.mark.long),
         ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
         ("answers-too-soon", {"acknowledged", "linearizable"}),
         ("guard-leaves-addresses", {"at-most-one"}),
-        ("remembers-its-leader", {"admits-no-quorum"}),
         pytest.param("overlooks-deaths", {"status-is-true"}, marks=pytest.mark.long),
         ("guard-forgets-starving", {"at-most-one"}),
-        ("confirms-timing-at-once", {"at-most-one"}),
         ("sends-all-resources", {"view-is-private"}),
-        ("overlooks-stalls", {"no-log-no-lease"}),
         pytest.param("admits-without-log", {"no-log-no-lease"}, marks=pytest.mark.long),
         ("probes-with-new-parameters", {"keeps-its-parameters"}),
-        ("forgets-restart-in-probe", {"restart-happens"}),
         ("renumbers-in-probe", {"keeps-its-number"}),
         ("plans-beside-failed-stop", {"refusal-ends"}),
         ("discards-outdated-plans", {"recovery-begins"}),
-        ("plans-for-every-attribute", {"unread-causes-no-plan"}),
         ("skips-power-status", {"fenced-is-off"}),
         ("accepts-degraded-stop", {"at-most-one"}),
         ("trusts-sigkill", {"at-most-one"}),
@@ -53,6 +47,14 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
         *(
             pytest.param(mutant, {invariant}, marks=pytest.mark.long)
             for mutant, invariant in (
+                ("starts-before-proof", "at-most-one"),
+                ("remembers-its-leader", "admits-no-quorum"),
+                ("confirms-timing-at-once", "at-most-one"),
+                ("overlooks-stalls", "no-log-no-lease"),
+                ("forgets-restart-in-probe", "restart-happens"),
+                ("plans-for-every-attribute", "unread-causes-no-plan"),
+                ("drains-for-ever", "held-stop-ends"),
+                ("syncs-only-the-holder", "proxies-converge"),
                 ("trusts-stop-action", "at-most-one"),
                 ("thaws-too-late", "at-most-one"),
                 ("resumes-evicted-session", "at-most-one"),
@@ -66,9 +68,7 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
                 ("claims-to-have-stopped", "one-holder-on-contact"),
             )
         ),
-        ("drains-for-ever", {"held-stop-ends"}),
         ("drains-old-writer", {"one-writer"}),
-        ("syncs-only-the-holder", {"proxies-converge"}),
         *(
             pytest.param(each, {"comes-to-rest"}, marks=pytest.mark.long)
             for each in (

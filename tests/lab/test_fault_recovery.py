@@ -98,7 +98,8 @@ class Site:
 
     def cleanup_and_check_health(self) -> bool:
         """Clear past failures, then return whether the cluster is healthy."""
-        self.cluster.ctl(self.nodes[0], "cleanup", "--yes", "--no-wait")
+        # Without --wait, its own probes could make every check see a busy cluster.
+        self.cluster.ctl(self.nodes[0], "cleanup", "--yes", "--wait=10s", check=False)
         return self.is_healthy()
 
     def wait_until_healthy(self) -> None:

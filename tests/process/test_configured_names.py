@@ -92,7 +92,7 @@ def test_imported_script_runs_by_its_path(nodes, tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
     first.wait("the start", lambda: first.resource("gate")["state"] == "started")
     assert script.with_suffix(".on").exists()
-    first.must("resource", "stop", "gate")
+    first.must("resource", "stop", "gate", "--wait")
     assert not script.with_suffix(".on").exists()
 
 

@@ -1,6 +1,5 @@
 """Entry point of `clusterctl`: dispatch commands and map errors to exit codes."""
 
-import gc
 import re
 import signal
 import sys
@@ -155,7 +154,6 @@ def main() -> None:
     except KeyboardInterrupt:
         inform("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)
-    gc.freeze()  # Otherwise Python scans all modules several times as it exits.
     sys.exit(code)
 
 

@@ -220,8 +220,7 @@ class RouteSocket:
 
     def routes(self, family: int, table: int = TABLE_MAIN) -> list[Route]:
         """Return the unicast routes of a table that have one output interface."""
-        bodies = self._requests.dump(_RTM_GETROUTE, bytes([family]) + bytes(11))
-        return [route for body in bodies if (route := _route(body, table))]
+        return [route for found, route in self._all_routes(family) if found == table]
 
     def add(self, address: InterfaceAddress) -> None:
         """Add an address; raise FileExistsError if the interface already has it."""
@@ -258,16 +257,28 @@ class RouteSocket:
     def _invalidate_cached_routes(self, ip: bytes, link: Link) -> None:
         """Make sockets look up their route to a new local IPv6 address again.
 
-        The kernel does that only after DAD. Otherwise a socket keeps its route from the
-        main table until that changes, so a host route is added there and deleted.
+        The kernel does that only after DAD. Otherwise a socket keeps its route until
+        that route's table changes, so a host route is added there and deleted.
         """
-        header = (_socket.AF_INET6, 128, 0, 0, TABLE_MAIN, MARK, 0, _TYPE_UNICAST, 0)
+        tables = {
+            table
+            for table, each in self._all_routes(_socket.AF_INET6)
+            if each.index == link.index and each.is_direct and each.covers(ip)
+        }
+        header = (_socket.AF_INET6, 128, 0, 0, 0, MARK, 0, _TYPE_UNICAST, 0)
         route = _RTMSG.pack(*header) + attribute(_RTA_DST, ip)
         route += attribute(_RTA_OIF, struct.pack("=I", link.index))
         route += attribute(_RTA_PRIORITY, struct.pack("=I", _UNUSED_METRIC))
         expiry = attribute(_RTA_EXPIRES, struct.pack("=I", 5))  # In case of a SIGKILL.
-        self._request(_RTM_NEWROUTE, NLM_F_CREATE, route + expiry)
-        self._request(_RTM_DELROUTE, 0, route)
+        for table in tables:
+            in_table = route + attribute(_RTA_TABLE, struct.pack("=I", table))
+            self._request(_RTM_NEWROUTE, NLM_F_CREATE, in_table + expiry)
+            self._request(_RTM_DELROUTE, 0, in_table)
+
+    def _all_routes(self, family: int) -> list[tuple[int, Route]]:
+        """Return the routes of all tables, each after the number of its table."""
+        bodies = self._requests.dump(_RTM_GETROUTE, bytes([family]) + bytes(11))
+        return [found for body in bodies if (found := _route(body))]
 
     def _request(self, kind: int, flags: int, body: bytes) -> None:
         try:
@@ -403,17 +414,17 @@ def _vrf_table(data: bytes) -> int:
     return int(table)
 
 
-def _route(body: bytes, wanted: int) -> Route | None:
+def _route(body: bytes) -> tuple[int, Route] | None:
     _, prefix, _, _, table, _, _, kind, _ = _RTMSG.unpack_from(body)
     attributes = parse_attributes(body[12:])
     if _RTA_TABLE in attributes:
         (table,) = struct.unpack("=I", attributes[_RTA_TABLE])
-    if table != wanted or kind != _TYPE_UNICAST or _RTA_OIF not in attributes:
+    if kind != _TYPE_UNICAST or _RTA_OIF not in attributes:
         return None
     (index,) = struct.unpack("=I", attributes[_RTA_OIF])
     # RTA_VIA, an IPv6 next hop for IPv4, starts with two bytes of address family.
     gateway = attributes.get(_RTA_GATEWAY) or attributes.get(_RTA_VIA, b"")[2:]
-    return Route(attributes.get(_RTA_DST, b""), prefix, index, gateway=gateway)
+    return table, Route(attributes.get(_RTA_DST, b""), prefix, index, gateway=gateway)
 
 
 def _broadcast(address: InterfaceAddress) -> bytes:

@@ -665,18 +665,22 @@ client.getpeername()
 """
 
 
-@pytest.mark.parametrize("ip", [IPV4, IPV6])
+@pytest.mark.parametrize(("ip", "table"), [(IPV4, ""), (IPV6, ""), (IPV6, "700")])
 def test_local_client_that_connects_before_the_start_succeeds(
-    machines: tuple[Machine, Machine], tmp_path: Path, ip: str
+    machines: tuple[Machine, Machine], tmp_path: Path, ip: str, table: str
 ) -> None:
     left, _ = machines
+    if table:
+        left.run("ip", "-6", "route", "add", f"{ip}/64", "dev", "eth0", "table", table)
+        left.run("ip", "-6", "rule", "add", "preference", "100", "lookup", table)
     # Resolution must outlast a slow start.
     settings = [f"net.ipv{n}.neigh.eth0.mcast_solicit=30" for n in (4, 6)]
     left.run("sysctl", "-w", *settings)
     # The end of DAD would invalidate the client's cached route by itself.
     link_local = ("ip", "-6", "address", "show", "eth0", "scope", "link", "-tentative")
     wait_until("the link-local address", lambda: left.run(*link_local), timeout=30.0)
-    routes = left.run("ip", "-6", "route")
+    show_routes = ("ip", "-6", "route", "show", "table", table or "main")
+    routes = left.run(*show_routes)
     command = [*left.inside, sys.executable, "-c", EARLY_CONNECTION, ip]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client:
         assert client.stdout is not None
@@ -688,4 +692,4 @@ def test_local_client_that_connects_before_the_start_succeeds(
 
         assert started.code == 0
         assert client.wait() == 0
-    assert left.run("ip", "-6", "route") == routes
+    assert left.run(*show_routes) == routes

@@ -107,7 +107,7 @@ class PendingOperations:
         if own is not None and own.top_below_bundle is clone:
             if action.task == "monitor":
                 return True  # A monitor concerns only its own instance.
-            if clone.notify:
+            if clone.notify and not self._is_repeated_stop_of_dead_instance(change):
                 return False
         elif (change.task, action.task) == ("start", "stop"):
             return False
@@ -117,6 +117,14 @@ class PendingOperations:
             and (base_name(leaf), action.node.name) not in self.by_place
             for leaf in clone.leaves()
         )
+
+    def _is_repeated_stop_of_dead_instance(self, change: Change) -> bool:
+        """Such an instance gets no notifications, and its agent may hang again."""
+        if change.task != "stop" or change.leaf is None or change.node is None:
+            return False
+        history = self.context.history(change.leaf, change.node)
+        rule = self.context.at_most_once
+        return change.leaf.blocked and rule.is_crashed_primary(history)
 
 
 def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:

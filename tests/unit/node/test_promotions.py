@@ -276,6 +276,22 @@ def test_primary_whose_process_is_left_is_not_replaced_and_status_says_so(text):
     ]
 
 
+@pytest.mark.parametrize("notify", ["true", "false"])
+def test_promotion_does_not_wait_for_the_repeated_stop_of_a_dead_primary(notify):
+    world = inspected(INSPECTED.replace("promotable", f"notify: {notify}, promotable"))
+    rate(world, n2=-1, n3=-1)
+    dead = world.computers[N1]
+    refuse(world, N1, 9)
+    world.until(lambda: len(dead.runs_of("stop")) == 2, within=30.0)
+    dead.hanging.add("stop")
+    world.until(lambda: len(dead.runs_of("stop")) == 3, within=120.0)
+
+    rate(world, n3=1000)
+
+    assert primaries(world) == [N3]
+    assert world.state(N3).status.of(N1, "db").pending
+
+
 def test_primary_is_replaced_when_a_repeated_stop_finds_its_process_gone():
     world = inspected()
     world.computers[N1].is_unkillable = True

@@ -27,9 +27,14 @@ def sql(host, text):
 
 
 def fall_behind(site, replica):
-    """Let a replica keep streaming, but without the rows that are written from now."""
+    """Let a replica keep streaming, but without the rows that are written from now.
+
+    It stays in the primary's WAL file, where a restarted server's position is inexact.
+    """
+    sql(site.primary(), "SELECT pg_switch_wal()")
+    site.await_service()
     shell(replica, f"echo '{SLOW_LINK}' | nft -f -")
-    filler = "CREATE TABLE filler AS SELECT generate_series(1, 200000)"
+    filler = "CREATE TABLE filler AS SELECT generate_series(1, 100000)"
     sql(site.primary(), f"DROP TABLE IF EXISTS filler; {filler}")
     site.await_service()
 

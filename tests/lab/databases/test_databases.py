@@ -39,6 +39,8 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
             assert (site.primary().name, site.result().lost) == ("n2", 0)
             history = shell(n1, "clusterctl history")
             assert history.count("demote postgres") == 1, history
+            assert "hot standby" in connect_as_replica(n3, to=n1)
+            assert "promote request" in shell(n2, "journalctl -t postgres")
             survive_a_gap(site)
             lose_quorum(site)
             assert (site.primary().name, site.result().lost) == ("n2", 0)
@@ -82,6 +84,13 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
         }
         follow(section(PAGE), hosts.hosts, hooks)
         remove_the_running_database(site)
+
+
+def connect_as_replica(host, *, to):
+    """A demoted server would wait for such a connection after its address has left."""
+    conninfo = f"{faults.sql(host, 'SHOW primary_conninfo')} host={to.address}"
+    psql = f"psql -c IDENTIFY_SYSTEM '{conninfo} replication=true'"
+    return shell(host, f"cd /; runuser -u postgres -- {psql} 2>&1 || true")
 
 
 def survive_a_gap(site):

@@ -89,8 +89,8 @@ class Agent:
         self._next_report = 0.0
         self._sent: dict[str, tuple[int | None, float]] = {}
         """The cluster's revision after the last request, and when the next is due."""
-        self._outdated: set[str] = set()
-        """The load balancers that could not be read, or were themselves refused."""
+        self._outdated: dict[str, float] = {}
+        """Since when a load balancer cannot be read, or is itself refused."""
         self._sent_ports: object = None
         """The ports that the cluster has, and the reports for which it got them."""
         self._failed_reads: Counter[str] = Counter()
@@ -153,7 +153,7 @@ class Agent:
             if self._cluster.delete(root.id):
                 self._set_statuses(tree, dict.fromkeys(deleted, "DELETED"), {})
                 self._sent.pop(root.id, None)
-                self._outdated.discard(root.id)
+                self._outdated.pop(root.id, None)
             return
         is_own_change = not any(each.is_pending for each in tree[1:])
         if is_own_change:  # Such as a failover, which retries the failed parts.
@@ -290,13 +290,15 @@ class Agent:
             report, failed = self._cluster.put(objects), set[str]()
         except RefusedError:
             report, failed = self._send_singly(objects)
-        due = self._clock() + (RETRY_INTERVAL if failed else RESEND_INTERVAL)
-        root = tree[0].id
-        self._sent[root] = (report["revision"] if report else None, due)
+        now, root = self._clock(), tree[0].id
+        pause = RETRY_INTERVAL if failed else RESEND_INTERVAL
         if root in failed or not attributes:
-            self._outdated.add(root)
+            # Octavia may only be overloaded. The pause doubles: failed reads are slow.
+            since = self._outdated.setdefault(root, now)
+            pause = min(pause, RETRY_INTERVAL + now - since)
         else:
-            self._outdated.discard(root)
+            self._outdated.pop(root, None)
+        self._sent[root] = (report["revision"] if report else None, now + pause)
         return report, failed
 
     def _send_singly(

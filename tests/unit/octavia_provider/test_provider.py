@@ -504,6 +504,19 @@ def test_load_balancer_that_octavia_cannot_read_can_still_be_repaired(rig, tmp_p
     assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "DEGRADED")
 
 
+def test_load_balancer_is_online_soon_after_octavia_can_read_it_again(rig):
+    rig.octavia.is_readable = False
+    rig.now += agent_module.RESEND_INTERVAL
+    rig.run(READ_ATTEMPTS)
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "DEGRADED")
+
+    rig.octavia.is_readable = True
+    rig.now += agent_module.RETRY_INTERVAL
+    rig.run()
+
+    assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "ONLINE")
+
+
 def test_change_of_the_load_balancer_retries_its_failed_parts(rig):
     rig.lose_access()
     bad = rig.octavia.create("member", rig.pool, address="192.0.2.1", protocol_port=22)

@@ -87,7 +87,7 @@ def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
 
 
 def connect_as_replica(host, *, to):
-    """A demoted server would wait for such a connection after its address has left."""
+    """Try to replicate. A demoted server would wait for that when it stops."""
     conninfo = f"{faults.sql(host, 'SHOW primary_conninfo')} host={to.address}"
     psql = f"psql -c IDENTIFY_SYSTEM '{conninfo} replication=true'"
     return shell(host, f"cd /; runuser -u postgres -- {psql} 2>&1 || true")

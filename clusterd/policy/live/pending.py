@@ -95,8 +95,9 @@ class PendingOperations:
         It need not if an instance on its own node is already running, and promoted if
         that is required. There are three exceptions. A promotion waits for a demotion.
         Instances of a clone with notifications change in turn, because a starting
-        instance would miss a notification. A stop that is ordered after the clone's
-        start waits for all instances, whose attributes may make it unnecessary.
+        instance would miss a notification; the repeated stop of a crashed primary does
+        not count. A stop that is ordered after the clone's start waits for all
+        instances, whose attributes may make it unnecessary.
         """
         if change.leaf is None or not change.leaf.in_clone:
             return False
@@ -119,7 +120,10 @@ class PendingOperations:
         )
 
     def _is_repeated_stop_of_dead_instance(self, change: Change) -> bool:
-        """Such an instance gets no notifications, and its agent may hang again."""
+        """Tell whether `change` stops a blocked primary that is proved to be down.
+
+        That instance gets no notifications, and its agent may hang again.
+        """
         if change.task != "stop" or change.leaf is None or change.node is None:
             return False
         history = self.context.history(change.leaf, change.node)

@@ -7,6 +7,7 @@ from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from importlib.metadata import entry_points
+from itertools import pairwise
 
 import pytest
 from octavia_lib.api.drivers import data_models, exceptions
@@ -515,6 +516,20 @@ def test_load_balancer_is_online_soon_after_octavia_can_read_it_again(rig):
     rig.run()
 
     assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "ONLINE")
+
+
+def test_pauses_between_failed_reads_grow_up_to_the_resend_interval(rig):
+    reads = []
+    rig.octavia.is_readable = False
+    rig.octavia.before_read = lambda: reads.append(rig.now)
+    rig.now += agent_module.RESEND_INTERVAL
+
+    rig.run(420)
+
+    pauses = [b - a for a, b in pairwise(reads)][READ_ATTEMPTS - 1 :: READ_ATTEMPTS]
+    assert pauses[0] == agent_module.RETRY_INTERVAL
+    assert all(b >= 2 * a for a, b in pairwise(pauses[:4]))
+    assert pauses[-1] == max(pauses) == agent_module.RESEND_INTERVAL
 
 
 def test_change_of_the_load_balancer_retries_its_failed_parts(rig):

@@ -49,6 +49,16 @@ _NATIVE_AGENTS = {
 }
 """The fence agent for the same hardware as a Linux-HA plugin."""
 
+_AGENT_SETUP = {
+    "drbd": "if drbd.conf names the crm-fence-peer and crm-unfence-peer handlers, put"
+    " `PATH=/var/lib/clusterd/tools:$PATH` before each command, so that they find"
+    " clusterd's cibadmin",
+    "pgsqlms": "a failover can lose commits even with synchronous replication, unless"
+    " you set `synchronous-replicas` and correct the agent's choice of replica; see"
+    ' "PostgreSQL" in docs/howto/import-a-cib.md',
+}
+"""What an agent needs besides the imported configuration."""
+
 _BOOKKEEPING = frozenset(
     {"dc-version", "cluster-infrastructure", "last-lrm-refresh"}
     | {"expected-quorum-votes"}
@@ -285,7 +295,7 @@ class _Adapter:
     def report_resources(self, configuration: Configuration) -> None:
         for name, text in _unsupported(configuration):
             self.report.left_behind(self._line(name), f"`{name}` {text}")
-        for name, text in _drbd_notes(configuration):
+        for name, text in _agent_notes(configuration):
             self.report.review(self._line(name), f"`{name}`: {text}")
         refused = {each.resource: each for each in refusals(configuration)}
         for name, each in refused.items():
@@ -323,14 +333,9 @@ def _unsupported(configuration: Configuration) -> Iterator[tuple[str, str]]:
             )
 
 
-def _drbd_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:
+def _agent_notes(configuration: Configuration) -> Iterator[tuple[str, str]]:
     for each in configuration.primitives():
-        if each.agent.type == "drbd":
-            text = (
-                "if drbd.conf names the crm-fence-peer and crm-unfence-peer handlers,"
-                " put `PATH=/var/lib/clusterd/tools:$PATH` before each command, so"
-                " that they find clusterd's cibadmin"
-            )
+        if text := _AGENT_SETUP.get(each.agent.type):
             yield each.name, text
     for constraint in configuration.constraints:
         if constraint.name.startswith(_DRBD_FENCE):

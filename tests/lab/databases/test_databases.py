@@ -23,6 +23,7 @@ pytestmark = [
 UPDATE_THRESHOLD = (
     "clusterctl resource update postgres --yes --meta migration-threshold="
 )
+POSITION = "SELECT pg_last_wal_replay_lsn() - '0/0'"
 IS_FROZEN = "grep -q clusterd-frozen /proc/$(pgrep -ox postgres)/cgroup"
 
 
@@ -134,11 +135,6 @@ def fail_beside_a_lagging_replica(site, primary, replica):
         listed = shell(replica, f"clusterctl node attr list {node}")
         return int(re.search(r"master-postgres\D*?(-?\d+)", listed)[1])
 
-    def is_held_back():
-        status = json.loads(shell(replica, "clusterctl status -o json || true"))
-        waits = status.get("waits", ())
-        return len(waits) == 1 and "--override outdated" in waits[0]["text"]
-
     wait_until(
         "a negative score in standby",
         lambda: score("n1") < 0,
@@ -148,6 +144,15 @@ def fail_beside_a_lagging_replica(site, primary, replica):
     assert score(replica.name) > 0
     primary.power_off()
     shell(replica, "nft delete table inet slow")
+    await_refused_promotion(site, replica)
+
+
+def await_refused_promotion(site, host):
+    def is_held_back():
+        status = json.loads(shell(host, "clusterctl status -o json || true"))
+        waits = status.get("waits", ())
+        return len(waits) == 1 and "--override outdated" in waits[0]["text"]
+
     wait_until("the wait for an override", is_held_back, timeout=TIMEOUT, interval=1.0)
     assert site.primary() is None
 
@@ -258,3 +263,60 @@ def test_servers_with_lost_commits_keep_their_data_after_a_forced_promotion(tmp_
         counts = [shell(each, kept).strip() for each in (primary, complete, lagging)]
         assert counts == ["1", "1", "0"]
         site.await_copies()
+
+
+@pytest.mark.long
+def test_restarted_server_wins_an_election_only_with_every_commit(tmp_path):
+    with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        restart_only_the_replicas(site)
+        assert site.result().lost == 0
+
+        diverged = site.primary()
+        leave_with_unsent_changes(site, diverged)
+        successor = site.primary()
+        (replica,) = (each for each in site.others(diverged) if each is not successor)
+        successor.power_off()
+        await_refused_promotion(site, replica)
+        site.manager.online(diverged)
+        shell(diverged, "until pg_isready; do sleep 1; done")
+        assert int(faults.sql(diverged, POSITION)) > int(faults.sql(replica, POSITION))
+        await_refused_promotion(site, replica)
+
+        site.boot(successor)
+        site.await_whole()
+        assert (site.primary(), site.result().lost) == (successor, 0)
+        site.await_copies()
+
+
+def restart_only_the_replicas(site):
+    """Cut all power while the replica that is tried first lags."""
+    primary = site.primary()
+    lagging, complete = site.others(primary)
+    faults.fall_behind(site, lagging)
+    for host in (primary, lagging, complete):
+        host.power_off()
+    site.boot(lagging, complete)
+    site.await_service()
+    assert site.primary() is complete
+    site.boot(primary)
+    site.await_whole()
+
+
+def leave_with_unsent_changes(site, primary):
+    """Stop the primary cleanly, so that it can start as a replica that is ahead."""
+    replicas = site.others(primary)
+    for host in replicas:
+        shell(host, f"echo '{faults.SLOW_LINK}' | nft -f -")
+    faults.sql(
+        primary, "SELECT pg_logical_emit_message(false, '', repeat('x', 6e7::int))"
+    )
+    script = f"""
+    clusterctl standby {primary.name} --yes --no-wait
+    until grep -q stopping ~postgres/15/main/postmaster.pid; do sleep 0.2; done
+    pkill -f '[p]ostgres: .*walsender'
+    """
+    shell(primary, script)
+    for host in replicas:
+        shell(host, "nft delete table inet slow")
+    site.await_service()
+    assert site.primary() in replicas

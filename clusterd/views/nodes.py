@@ -179,14 +179,13 @@ def _unheard(member: Member, local: LocalView) -> _NodeProblem:
             plural=f"{here} receives no heartbeats from {{}}",
             hint=f"check that the remote members can connect to {here}",
         )
-    others = ", but other nodes do" if len(local.voters) > 2 else ""
     return _NodeProblem(
         member=member,
         kind="node-unheard",
         severity="warning",
-        text=f"{here} receives no heartbeats from {name}{others}",
+        text=f"{here} receives no heartbeats from {name}",
         plural="",
-        cause=f"check the network between {here} and {name}",
+        cause=f"{name} has just failed, or the network between them has",
         hint="clusterctl node link list",
     )
 

@@ -723,3 +723,14 @@ def test_deleted_clone_leaves_no_record():
     apply(world, "resources: {}\n")
 
     assert world.state(N2).status.promotions == ()
+
+
+def test_status_does_not_blame_the_network_for_a_node_that_has_just_lost_power():
+    world = database(PLAIN, n1=1001, n2=1000, n3=990)
+
+    power_off(world, N1)
+    world.until(lambda: "node-unheard" in problems(world), within=10.0)
+
+    found = problems(world)["node-unheard"]
+    assert found["text"] == "n2 receives no heartbeats from n1"
+    assert found["cause"].startswith("n1 has just failed, or")

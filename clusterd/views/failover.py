@@ -31,7 +31,7 @@ from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.pair import lacks_takeover
-from clusterd.views.promotion import nodes_in_role, promotion_obstacles
+from clusterd.views.promotion import SCORE_HINT, nodes_in_role, promotion_obstacles
 
 NEEDS_FENCING = (
     "a lost node must be fenced before the resource can fail over, but there is no"
@@ -244,11 +244,18 @@ def _replication_hint(
     missing = {node for each in refusals.values() for node in each.missing}
     if stopped := sorted(missing - active_instances(state, clone).keys()):
         where = abbreviate(stopped)
+        if all(_is_starting(clone, state, each) for each in stopped):
+            return f"wait for the start on {where}"
         return f"run a replica on {where} again; if you cannot, {_reset_hint(clone)}"
-    hint = "check the replication; the agent decides which replica can be promoted"
     if unrated := sorted(missing.difference(primaries)):
-        return f"{hint}, and has not accepted that on {abbreviate(unrated)}"
-    return hint
+        return f"{SCORE_HINT} on {abbreviate(unrated)}"
+    return SCORE_HINT
+
+
+def _is_starting(clone: Clone, state: Replicated, node: NodeName) -> bool:
+    histories = (state.status.of(node, each.name) for each in primitives_of(clone))
+    pending = (each for history in histories if history for each in history.pending)
+    return any(each.operation == "start" for each in pending)
 
 
 def _reset_hint(clone: Clone) -> str:

@@ -26,6 +26,11 @@ from clusterd.state.resource_state import wants_promotion
 from clusterd.views.problem_document import problem
 from clusterd.views.relations import colocation_pairs
 
+SCORE_HINT = (
+    "the agent sets the promotion scores; if this lasts beyond its next monitor, check"
+    " the replication"
+)
+
 
 def score_obstacle(
     state: Replicated, clone: Clone, node: NodeName, *, follows: bool = True
@@ -175,16 +180,13 @@ def replica_problems(
         if scores:
             text = f"{clone.name} runs on {abbreviate(scores)}, but cannot be promoted"
             cause = abbreviate(f"{n}: promotion score {e}" for n, e in scores.items())
-            hint = (
-                "check the replication; the agent decides which replica can be promoted"
-            )
             yield problem(
                 "replica-unpromotable",
                 "warning",
                 clone.name,
                 f"{text} there",
                 cause,
-                hint,
+                SCORE_HINT,
             )
 
 

@@ -112,6 +112,16 @@ def test_status_reports_the_lost_margin_until_the_replica_returns(kind):
     assert problems(world) == {}
 
 
+def test_status_advises_only_waiting_while_the_missing_replica_starts():
+    world = healthy()
+    standby(world, N2)
+    world.computers[N2].hanging = {"start"}
+
+    online(world, N2)
+
+    assert problems(world)["no-failover"]["next"] == "wait for the start on n2"
+
+
 def test_explain_names_the_missing_servers():
     world = held_back()
     state = world.state(N3).view(has_quorum=True, now_wall=WALL + world.now)

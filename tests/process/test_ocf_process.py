@@ -20,6 +20,7 @@ from clusterd.ocf.process import (
     remember,
     started_at,
 )
+from scripts.lab.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -38,6 +39,9 @@ def sleeper(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     child = subprocess.Popen(
         [program, "60"], start_new_session=True, env={"CLUSTERD_RESOURCE": "x"}
     )
+    # Popen returns during execve, when /proc may still show an empty environment.
+    environment = Path(f"/proc/{child.pid}/environ")
+    wait_until("the end of execve", environment.read_bytes, timeout=30.0, interval=0.01)
     yield child
     child.kill()
     child.wait()

@@ -5,6 +5,7 @@ other process ever has all three.
 """
 
 import os
+import time
 
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
@@ -23,6 +24,9 @@ clusterd's runner sets it, and the guard uses it to find the processes to kill.
 _DEAD_STATES = ("Z", "X")
 # Fields of /proc/PID/stat after the command's closing bracket, see proc(5).
 _STATE, _PARENT, _SESSION, _STARTED, _EXIT_STATUS = 0, 1, 3, 19, 49
+_MEMORY, _CODE_END, _ENVIRONMENT_START, _ENVIRONMENT_END = 20, 24, 47, 48
+_EXEC_TIMEOUT = 2.0
+"""Most seconds to wait for a process to finish an execve(2)."""
 
 
 class Process:
@@ -152,8 +156,20 @@ def pids(processes: "Iterable[Process]") -> str:
 
 
 def environment_of(pid: int) -> list[str]:
-    """Return the initial environment of a process as NAME=VALUE strings."""
-    return read_text(f"/proc/{pid}/environ").split("\0")
+    """Return the initial environment of a process as NAME=VALUE strings.
+
+    During an execve(2) the kernel shows none or only a part, so this reads it again.
+    """
+    deadline = time.monotonic() + _EXEC_TIMEOUT
+    while True:
+        try:
+            with open(f"/proc/{pid}/environ", "rb") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+                content = file.read()
+        except OSError:
+            return [""]
+        if _is_whole_environment(pid, content) or time.monotonic() > deadline:
+            return content.decode(errors="replace").split("\0")
+        time.sleep(0.001)
 
 
 def boot_id() -> str:
@@ -193,6 +209,15 @@ def _in_session(of: Process) -> "Iterator[Process]":
             and fields[_SESSION] == session
         ):
             yield Process(int(entry), int(fields[_STARTED]), of.boot, of.session)
+
+
+def _is_whole_environment(pid: int, content: bytes) -> bool:
+    fields = _stat(pid)
+    if not fields or fields[_MEMORY] == "0":  # It has exited, or is a kernel thread.
+        return True
+    size = int(fields[_ENVIRONMENT_END]) - int(fields[_ENVIRONMENT_START])
+    # The kernel sets the code's addresses after those of the environment.
+    return fields[_CODE_END] != "0" and len(content) >= size
 
 
 def _stat(pid: int) -> list[str]:

@@ -13,6 +13,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.process import (
     Process,
     boot_id,
+    environment_of,
     forget,
     identify,
     recall,
@@ -20,7 +21,6 @@ from clusterd.ocf.process import (
     remember,
     started_at,
 )
-from scripts.lab.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -39,9 +39,6 @@ def sleeper(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
     child = subprocess.Popen(
         [program, "60"], start_new_session=True, env={"CLUSTERD_RESOURCE": "x"}
     )
-    # Popen returns during execve, when /proc may still show an empty environment.
-    environment = Path(f"/proc/{child.pid}/environ")
-    wait_until("the end of execve", environment.read_bytes, timeout=30.0, interval=0.01)
     yield child
     child.kill()
     child.wait()
@@ -127,3 +124,29 @@ def test_foreign_session_includes_only_marked_processes(call: Call) -> None:
 
     assert process.session == supervisor.pid
     assert found == [process.pid] * 2
+
+
+def test_process_in_execve_is_found_by_its_marker(call):
+    again = 'exec sh -c "$0" "$0"'
+    environment = {"PADDING": "x" * 20_000, "CLUSTERD_RESOURCE": "x"}
+    with subprocess.Popen(
+        ["sh", "-c", again, again], start_new_session=True, env=environment
+    ) as survivor:
+        gone = Process(survivor.pid, 1, boot_id())
+        try:
+            missed = sum(not relatives(call, gone) for _ in range(200))
+        finally:
+            survivor.kill()
+
+    assert missed == 0
+
+
+def test_empty_environment_and_zombie_are_not_awaited(monkeypatch):
+    monkeypatch.setattr("clusterd.ocf.process._EXEC_TIMEOUT", float("inf"))
+    with subprocess.Popen(["/bin/sleep", "600"], env={}) as child:
+        found = environment_of(child.pid)
+        assert child.poll() is None
+        child.kill()
+        os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
+
+        assert found == environment_of(child.pid) == [""]

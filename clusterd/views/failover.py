@@ -253,6 +253,9 @@ def _replication_hint(
 
 
 def _is_starting(clone: Clone, state: Replicated, node: NodeName) -> bool:
+    member = state.member(node)
+    if member is None or member.state is not MemberState.ONLINE:
+        return False
     histories = (state.status.of(node, each.name) for each in primitives_of(clone))
     pending = (each for history in histories if history for each in history.pending)
     return any(each.operation == "start" for each in pending)

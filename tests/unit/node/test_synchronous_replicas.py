@@ -121,6 +121,10 @@ def test_status_advises_only_waiting_while_the_missing_replica_starts():
 
     assert problems(world)["no-failover"]["next"] == "wait for the start on n2"
 
+    power_off(world, N2)
+    world.until(lambda: world.state(N1).member(N2).state.name != "ONLINE", within=20.0)
+    assert problems(world)["no-failover"]["next"].startswith("run a replica on n2")
+
 
 def test_explain_names_the_missing_servers():
     world = held_back()

@@ -340,6 +340,16 @@ class RaftDriver:
         if self.is_log_verified and self._raft.status().role is not Role.CANDIDATE:
             self._raft.campaign()
 
+    def schedule_first_election(self) -> None:
+        """Campaign soon after the start; pre-vote protects a leader that exists.
+
+        The voters take turns, so that their votes do not split. A sole voter keeps the
+        full timeout, in which it may hear that its log is outdated.
+        """
+        own, voters = self._settings.raft_id, sorted(self._raft.conf_state.voters)
+        if own in voters and len(voters) > 1:
+            self._raft.campaign_within(1 + TICKS_PER_TURN * voters.index(own))
+
     def forget_silent_leader(self) -> None:
         """Allow an election before its timeout, if the leader's heartbeat is late."""
         if self._raft.has_missed_heartbeat:
@@ -665,6 +675,8 @@ class RaftDriver:
 
 TICKS_PER_LOSS = 10
 """The resolution of election timeouts."""
+TICKS_PER_TURN = 2
+"""Ticks between the first campaigns of two voters that start together."""
 MAX_SKIPPED_TICKS = 4
 """Idle ticks a node may sleep through.
 

@@ -92,6 +92,16 @@ class RaftMachine:
             self._replica.heartbeat_elapsed = 0
             self._step_local(MessageKind.BEAT)
 
+    def campaign_within(self, ticks: int) -> None:
+        """Shorten the current election timeout, unless a leader is known.
+
+        A message from a leader, or a vote for another node, restarts the full timeout.
+        """
+        replica = self._replica
+        if replica.leader == NOBODY:
+            elapsed = replica.election_timeout - ticks
+            replica.election_elapsed = max(replica.election_elapsed, elapsed)
+
     def set_heartbeat_ticks(self, ticks: int) -> None:
         """Change the heartbeat interval of a running node."""
         self._replica.config = replace(self._replica.config, heartbeat_ticks=ticks)

@@ -19,7 +19,7 @@ from pathlib import Path
 PRIORITY = 10
 """SCHED_RR priority: above normal processes, below kernel threads (50)."""
 
-_MCL_CURRENT, _MCL_FUTURE = 1, 2
+_MCL_CURRENT, _MCL_FUTURE, _MCL_ONFAULT = 1, 2, 4
 _TFD_NONBLOCK, _TFD_CLOEXEC = os.O_NONBLOCK, os.O_CLOEXEC
 _TFD_TIMER_ABSTIME = 1
 _ITIMERSPEC = struct.Struct("@4l")  # Interval and first time: s, ns.
@@ -27,15 +27,16 @@ _ITIMERSPEC = struct.Struct("@4l")  # Interval and first time: s, ns.
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def enable_realtime() -> tuple[str, ...]:
+def enable_realtime(*, shares_memory: bool = False) -> tuple[str, ...]:
     """Set real-time priority, lock memory and opt out of the OOM killer.
 
+    With `shares_memory`, pages stay shared with earlier forks until they are written.
     Returns a message for each step that failed.
     """
     missing = []
     for attempt, name in (
         (_set_realtime_priority, "real-time priority"),
-        (_lock_memory, "locked memory"),
+        (lambda: _lock_memory(is_shared=shares_memory), "locked memory"),
         (_disable_oom_kill, "protection from the out-of-memory killer"),
     ):
         try:
@@ -105,22 +106,36 @@ def _set_realtime_priority() -> None:
     os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(PRIORITY))
 
 
-def _lock_memory() -> None:
-    flags = _MCL_CURRENT
-    if _lift_memlock_limit():
-        # With a limit, MCL_FUTURE would make allocations beyond it fail.
-        flags |= _MCL_FUTURE
-    if _libc.mlockall(flags):
+def _lock_memory(*, is_shared: bool) -> None:
+    with contextlib.suppress(OSError, ValueError):
+        resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY,) * 2)
+    # Without MCL_ONFAULT, the kernel copies every page that a fork shares.
+    if _libc.mlockall(_MCL_CURRENT | (_MCL_ONFAULT if is_shared else 0)):
         raise _error("mlockall")
+    # With a limit, MCL_FUTURE would make allocations beyond it fail. Without
+    # MCL_ONFAULT, each new thread would occupy its whole stack of 8 MiB.
+    if _is_memlock_unlimited() and _libc.mlockall(_MCL_FUTURE | _MCL_ONFAULT):
+        raise _error("mlockall")
+    if is_shared:
+        _read_in_mapped_files()
 
 
-def _lift_memlock_limit() -> bool:
-    without = resource.RLIM_INFINITY
-    try:
-        resource.setrlimit(resource.RLIMIT_MEMLOCK, (without, without))
-    except (OSError, ValueError):
-        return False
-    return True
+def _is_memlock_unlimited() -> bool:
+    """Return whether there is no limit, or CAP_IPC_LOCK has let us exceed it."""
+    limit, _ = resource.getrlimit(resource.RLIMIT_MEMLOCK)
+    locked = Path("/proc/self/status").read_bytes().partition(b"VmLck:")[2].split()
+    is_exceeded = bool(locked) and int(locked[0]) * 1024 > limit
+    return limit == resource.RLIM_INFINITY or is_exceeded
+
+
+def _read_in_mapped_files() -> None:
+    """Load all machine code now, so that its first use does not wait for the disk."""
+    for line in Path("/proc/self/maps").read_bytes().splitlines():
+        addresses, access, _, _, inode, *_ = line.split()
+        if inode != b"0" and access.startswith(b"r"):
+            begin, end = (int(each, 16) for each in addresses.split(b"-"))
+            # Like mlockall, this skips a part that lies beyond the end of its file.
+            _libc.mlock(ctypes.c_void_p(begin), ctypes.c_size_t(end - begin))
 
 
 def _disable_oom_kill() -> None:

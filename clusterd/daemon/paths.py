@@ -4,6 +4,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from clusterd.api.protocol import WEB_SOCKET
+from clusterd.daemon.options import (
+    DATA_DIRECTORY,
+    GUARD_SOCKET,
+    RUN_DIRECTORY,
+    RUNNER_SOCKET,
+)
 from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.disk_reserve import LOG_RESERVE, VIEW_RESERVE, DiskReserve
 from clusterd.host.secret_files import SECRETS_DIRECTORY
@@ -13,8 +19,8 @@ from clusterd.host.secret_files import SECRETS_DIRECTORY
 class Paths:
     """The daemon's directories. `data` is persistent; `run` must be on a tmpfs."""
 
-    data: Path = Path("/var/lib/clusterd")
-    run: Path = Path("/run/clusterd")
+    data: Path = DATA_DIRECTORY
+    run: Path = RUN_DIRECTORY
     agents: tuple[Path, ...] = DEFAULT_AGENT_DIRECTORIES
     cgroup: Path | None = None
     """The parent of the per-resource cgroups, or None to use none."""
@@ -87,7 +93,7 @@ class Paths:
     @property
     def runner(self) -> Path:
         """The runner's socket."""
-        return self.run / "runner.sock"
+        return self.run / RUNNER_SOCKET
 
     @property
     def balancers(self) -> Path:
@@ -105,4 +111,4 @@ class Paths:
     @property
     def guard(self) -> Path:
         """The guard's socket."""
-        return self.run / "guard.sock"
+        return self.run / GUARD_SOCKET

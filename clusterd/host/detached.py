@@ -4,18 +4,17 @@ Such a helper holds a lock file and listens on a socket. It may have been starte
 earlier daemon, so it is identified by the socket's peer or by the holder of the lock.
 """
 
-import asyncio
 import contextlib
 import os
 import socket
 import struct
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from clusterd.host import procfs
 from clusterd.host.clock import boot_time
-from clusterd.host.supervisor import FileAction, Supervisor
+from clusterd.host.prefork import FileAction
+from clusterd.host.supervisor import Supervisor, reap_later
 from clusterd.model.note import Level, Note
 from clusterd.safety.supervision import DEFAULT_LIMITS, Hang, HangLimits
 
@@ -24,7 +23,6 @@ SPAWN_INTERVAL = 1.0
 EXIT_GRACE = 1.0
 """Seconds after SIGKILL at which a process that is still there counts as blocked."""
 _CREDENTIALS = struct.Struct("=iII")
-_REAP_INTERVAL = 0.1
 
 
 class DetachedSupervisor(Supervisor):
@@ -75,7 +73,7 @@ class DetachedSupervisor(Supervisor):
             connection.close()
             return None
         if self._child not in (0, pid):
-            _reap_later(self._child)
+            reap_later(self._child)
             self._child = 0
         self._victim = 0
         self._watch(pid)
@@ -162,10 +160,3 @@ class DetachedSupervisor(Supervisor):
 
     def _holds_lock(self, pid: int) -> bool:
         return bool(pid) and procfs.has_open(pid, self._lock)
-
-
-def _reap_later(pid: int) -> None:
-    """Discard the exit status of a child that is about to exit."""
-    with suppress(ChildProcessError):
-        if not os.waitpid(pid, os.WNOHANG)[0]:
-            asyncio.get_running_loop().call_later(_REAP_INTERVAL, _reap_later, pid)

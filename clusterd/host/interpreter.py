@@ -14,6 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 PYTHON = (sys.executable, "-P")
+SEARCH_PATH = tuple(sys.path[0 if sys.flags.safe_path else 1 :])
+"""The module search path without the script's or the working directory."""
 
 
 def module_command(module: str, *arguments: str) -> tuple[str, ...]:

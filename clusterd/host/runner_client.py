@@ -39,7 +39,7 @@ from clusterd.host.build import unreported_build
 from clusterd.host.clock import wall_time
 from clusterd.host.detached import DetachedSupervisor
 from clusterd.host.interpreter import module_command
-from clusterd.host.supervisor import FileAction
+from clusterd.host.prefork import FileAction
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note

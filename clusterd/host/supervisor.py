@@ -9,9 +9,9 @@ import errno
 import os
 import signal
 from collections.abc import Callable, Sequence
-from typing import TypeAlias
 
 from clusterd.host import procfs
+from clusterd.host.prefork import FileAction, close_forks, take_fork
 from clusterd.host.realtime import demote_child
 from clusterd.model.note import Level, Note
 from clusterd.safety.supervision import (
@@ -22,12 +22,11 @@ from clusterd.safety.supervision import (
     HangLimits,
 )
 
-FileAction: TypeAlias = tuple[int, int, str, int, int] | tuple[int, int, int]
-
 UNDEAD_MAX = 3
 """Killed processes that may still be blocked in the kernel when another is started."""
 _EXIT_TIMEOUT = 2.0
 _EXIT_POLL_INTERVAL = 0.01
+_REAP_INTERVAL = 0.1
 
 
 class Supervisor:
@@ -67,18 +66,27 @@ class Supervisor:
     ) -> None:
         """Start the process. Raises OSError.
 
-        The daemon has gRPC threads and must never fork, hence posix_spawn.
+        The daemon has gRPC threads and must not fork any more. So this uses a fork
+        from its start if there is one, and otherwise posix_spawn.
         """
         if len(self._reap_killed()) >= UNDEAD_MAX:
             text = (
                 f"{UNDEAD_MAX} earlier ones were killed but are blocked in the kernel"
             )
             raise OSError(errno.EAGAIN, text)
+        actions = [(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0), *actions]
+        if fork := take_fork(argv):
+            # First, because the helper may then choose a priority of its own.
+            demote_child(fork.pid, stays_realtime=self.stays_realtime)
+            if fork.start(argv, actions, is_detached=is_detached):
+                self.pid = fork.pid
+                return
+            reap_later(fork.pid)
         self.pid = os.posix_spawn(
             argv[0],
             list(argv),
             os.environ,
-            file_actions=[(os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0), *actions],
+            file_actions=actions,
             setsid=is_detached,
             setsigmask=(),
             setsigdef=(signal.SIGPIPE, signal.SIGXFSZ),
@@ -138,6 +146,19 @@ class Supervisor:
 
     def _note(self, event: str, text: str, level: Level = Level.ERROR) -> None:
         self._log(Note(name=f"{self._name}-{event}", level=level, text=text))
+
+
+def end_unused_forks() -> None:
+    """End the forks of helpers that this node does not need, or that already run."""
+    for pid in close_forks():
+        reap_later(pid)
+
+
+def reap_later(pid: int) -> None:
+    """Discard the exit status of a child that is about to exit."""
+    with contextlib.suppress(ChildProcessError):
+        if not os.waitpid(pid, os.WNOHANG)[0]:
+            asyncio.get_running_loop().call_later(_REAP_INTERVAL, reap_later, pid)
 
 
 def _has_exited(pid: int) -> bool:

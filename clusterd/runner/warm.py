@@ -22,26 +22,24 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from types import CodeType, ModuleType
 from typing import NoReturn
 
 from clusterd.agents.unit_name import UNIT_PROGRAM
-from clusterd.host.interpreter import interpreter_arguments
+from clusterd.host.interpreter import SEARCH_PATH, interpreter_arguments
 from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.runner import unit
 
-_SDK = "clusterd.ocf"
+SDK = "clusterd.ocf"
 _SDK_COMPANIONS = ("clusterd.builtin_agents", "clusterd.netlink")
 """Packages that the shipped agents import besides the SDK."""
 _SCRIPT_MAX = 1 << 20
 """Size in bytes above which a script is always executed normally."""
 _KNOWN_MAX = 256
 _UNIT = ("-m", UNIT_PROGRAM)
-_SEARCH_PATH = sys.path[0 if sys.flags.safe_path else 1 :]
-"""The module search path without the runner's working directory."""
 _REUSABLE = b"is_reusable = True"
 """Text by which a script declares that its process may run further actions."""
 
@@ -79,9 +77,7 @@ class WarmStart:
 
     def __init__(self, package: str) -> None:
         self._package = package
-        self._imported = _preload(package) if package else {}
-        if self._imported and is_systemd_running():
-            self._imported |= _import_unit_program()
+        self._imported = preload(package) if package else {}
         self._known: dict[tuple[str, int, int], CompiledAgent | None] = {}
         # Exempt existing objects from garbage collection, which would otherwise touch
         # their pages and make each fork copy them.
@@ -132,9 +128,10 @@ class WarmStart:
         )
 
 
-def _preload(package: str) -> dict[str, int | None]:
+@cache
+def preload(package: str) -> dict[str, int | None]:
     """Import the SDK and the code built on it; return the mtime of each file."""
-    is_sdk = package == _SDK
+    is_sdk = package == SDK
     try:
         modules = [
             module
@@ -149,6 +146,8 @@ def _preload(package: str) -> dict[str, int | None]:
         with suppress(ImportError):
             _warm_up_h11()
     files = [each.__file__ for each in modules if each.__file__]
+    if is_systemd_running():
+        files += _import_unit_program()
     return {file: _changed_at(file) for file in files}
 
 
@@ -178,14 +177,13 @@ def _import_tree(name: str) -> Iterator[ModuleType]:
             yield from _import_tree(f"{name}.{each.name}")
 
 
-def _import_unit_program() -> dict[str, int | None]:
-    """Preload the systemd unit helper; it reports a missing D-Bus library itself."""
+def _import_unit_program() -> list[str]:
+    """Preload the unit helper and return its files; it reports a missing library."""
     try:
         bus = importlib.import_module(f"{UNIT_PROGRAM}_bus")
     except ImportError:
-        return {}
-    files = [each for each in (unit.__file__, bus.__file__) if each]
-    return {file: _changed_at(file) for file in files}
+        return []
+    return [each for each in (unit.__file__, bus.__file__) if each]
 
 
 def _changed_at(file: str) -> int | None:
@@ -258,7 +256,7 @@ def _run_unit_program(
     status = 1
     try:
         _reset_process_state(argv[2:], environment)
-        sys.path[:] = _SEARCH_PATH
+        sys.path[:] = SEARCH_PATH
         status = unit.main(argv[3:])
         sys.stderr.flush()
     # Report it as the interpreter would.
@@ -275,7 +273,7 @@ def _reset_process_state(argv: Sequence[str], environment: Mapping[str, str]) ->
     _replace_environment(environment)
     sys.argv[:] = argv
     # No pathlib here: in a fork, its first use copies many pages.
-    sys.path[:] = os.path.dirname(os.path.realpath(argv[0])), *_SEARCH_PATH  # noqa: PTH120
+    sys.path[:] = os.path.dirname(os.path.realpath(argv[0])), *SEARCH_PATH  # noqa: PTH120
     sys.stdin = _stream(0, "r", "surrogateescape")
     sys.stdout = _stream(1, "w", "surrogateescape")
     sys.stderr = _stream(2, "w", "backslashreplace")

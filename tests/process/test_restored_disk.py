@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from clusterd.daemon.main import CANNOT_RUN
+from clusterd.daemon.service import CANNOT_RUN
 from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process

@@ -13,7 +13,7 @@ import pytest
 
 from clusterd.api.client import ApiError
 from clusterd.daemon.engine.raft_storage import open_log
-from clusterd.daemon.main import CANNOT_RUN
+from clusterd.daemon.service import CANNOT_RUN
 from clusterd.host.clock import wall_time
 from clusterd.host.log_store import Record, Save
 from clusterd.net import tls

@@ -43,6 +43,7 @@ from clusterd.daemon.systemd import notify
 from clusterd.host.helper_shutdown import shut_down_helpers
 from clusterd.host.secret_store import STAGED
 from clusterd.host.storage_errors import StorageError, is_disk_full
+from clusterd.host.supervisor import end_unused_forks
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -414,6 +415,8 @@ class Lifecycle:
             new = FullMembership(paths, identity, log, on_stop, self._tls_server, links)
             new.engine.calls.handlers.add(peer_calls.CONVERT, self._serve_conversion)
         await new.start_engine()
+        # After the tasks that the engine has created, which start its helpers.
+        asyncio.get_running_loop().call_soon(end_unused_forks)
         self.membership, self.startup = new, None
         await new.start_services()
         self._destroyed = asyncio.create_task(self._delete_when_destroyed(new))

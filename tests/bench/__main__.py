@@ -18,6 +18,7 @@ from tests.bench import (
     idle,
     killing,
     loading,
+    packaged,
     policy,
     recovery,
     remote_planning,
@@ -51,6 +52,7 @@ WITH_OPTIONS = {
     "failover": failover,
     "load-balancer": load_balancer,
     "network": network,
+    "packaged": packaged,
     "policy": policy,
     "remotes": remotes,
 }
@@ -98,6 +100,7 @@ def _selected_benchmark(arguments: list[str]) -> str | None:
     kinds.add_parser("policy", help="Compare the scheduler with `crm_simulate`.")
     kinds.add_parser("load-balancer", help="Measure a declared load balancer.")
     kinds.add_parser("network", help="Compare three products under network faults.")
+    kinds.add_parser("packaged", help="Compare the package with the latest release.")
     kinds.add_parser("remotes", help="Measure voters with many remote members.")
     other: str | None = parser.parse_args(arguments).other
     return other

@@ -16,6 +16,7 @@ BESIDE_RELEASE = (
     "load-balancer change",
 )
 ALONE = (
+    "packaged",
     "failover --only fastest fast-fencing default -n 3",
     "policy --sizes 3x30,8x200,16x1000,32x3000 --limit 60",
     "load-balancer planned-work",

@@ -1,0 +1,141 @@
+"""Measure the Debian package under systemd, beside that of the latest release.
+
+Three hosts with default settings: idle CPU and memory, and the time from power-on of
+all hosts until examples/control-plane.yaml serves a client.
+"""
+
+import argparse
+import contextlib
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from statistics import median
+
+from scripts.lab.cluster import ROOT
+from scripts.lab.forming import form_on_rack
+from scripts.lab.testbed import boot_now
+from scripts.lab.topology import VIP
+from scripts.lab.waiting import wait_until
+from tests.bench.idle import OWN_PARTS, SECONDS, observe, processes
+from tests.compat.release import LATEST, released_package
+from tests.lab.debian import clusterd_package
+from tests.lab.howto.debian_cluster import Entry, SwitchTraffic, debian_hosts
+
+INSTALL = "dpkg --install --no-triggers --force-unsafe-io /lab/clusterd.deb\n"
+PRETEND_UNLIMITED = """\
+cd /usr/lib/clusterd/lib/python3*/site-packages/clusterd/host
+echo '_lift_memlock_limit = lambda: True' >>realtime.py
+"""
+"""Makes 0.3.0 lock its memory as under `LimitMEMLOCK=infinity`, where a container
+cannot grant that. Later versions notice that CAP_IPC_LOCK has the same effect."""
+
+
+def main(arguments):
+    """Measure both packages in turn, and print a Markdown table."""
+    parser = argparse.ArgumentParser("scripts/bench packaged", description=__doc__)
+    parser.add_argument("-n", type=int, default=2, help="clusters for each package")
+    parser.add_argument("--starts", type=int, default=3, help="power-ons of each")
+    options = parser.parse_args(arguments)
+    rows = defaultdict(lambda: defaultdict(list))
+    with tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as scratch:
+        packages = {
+            "This checkout": (clusterd_package(Path(scratch)), INSTALL),
+            LATEST.version: (released_package(LATEST), _release_installation()),
+        }
+        for _ in range(options.n):
+            for name, (package, install) in packages.items():
+                with _cluster(package, install) as rack:
+                    for row, value in _measure(rack, options.starts):
+                        rows[row][name].append(value)
+    lines = [("", *packages, "Ratio"), ("---",) * 4]
+    for row, columns in rows.items():
+        new, old = columns.values()
+        lines.append((row, _cell(new), _cell(old), f"{median(new) / median(old):.2f}"))
+    sys.stdout.write("".join(f"| {' | '.join(each)} |\n" for each in lines))
+
+
+def _cell(values):
+    return f"{median(values):.2f} [{min(values):.2f}..{max(values):.2f}]"
+
+
+def _release_installation():
+    probe = ["prlimit", "--memlock=unlimited", "true"]
+    is_limited = subprocess.run(probe, capture_output=True, check=False).returncode
+    return INSTALL + PRETEND_UNLIMITED if is_limited else INSTALL
+
+
+@contextlib.contextmanager
+def _cluster(package, install):
+    def prepare(rack):
+        shutil.rmtree(rack.shared / "image")  # It has this checkout's units.
+        shutil.copytree(ROOT / "examples/api", rack.shared / "image/srv/api")
+        shutil.copy(package, rack.shared / "clusterd.deb")
+        (rack.shared / "install").write_text(install)
+
+    with (
+        tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as directory,
+        debian_hosts(Path(directory), prepare=prepare) as hosts,
+    ):
+        form_on_rack(hosts.rack.hosts, "--cluster=control-plane", "--timing=default")
+        yield hosts.rack
+
+
+def _measure(rack, starts):
+    first = rack.hosts[0]
+    yield from _idle(rack, "no resources")
+    example = ROOT / "examples/control-plane.yaml"
+    first.run("clusterctl", "config", "apply", example, "--yes")
+    yield from _idle(rack, "the example")
+    for _ in range(starts):
+        yield "From power-on to service (s)", _power_on(rack)
+        first.run("clusterctl", "wait")
+
+
+def _idle(rack, load):
+    costs = observe(rack.hosts, SECONDS).costs
+    for host in rack.hosts:
+        own = [e for e in costs if e.node == host.name and e.part in OWN_PARTS]
+        pids = [pid for pid, part in processes(host).items() if part in OWN_PARTS]
+        anonymous, files = _memory(pids)
+        yield f"CPU, {load} (% of a core)", sum(each.cpu for each in own)
+        yield f"PSS, {load} (MiB)", sum(each.pss for each in own)
+        yield f"Anonymous PSS, {load} (MiB)", anonymous
+        yield f"With all mapped files, {load} (MiB)", anonymous + files
+
+
+def _memory(pids):
+    """Return the MiB of anonymous PSS, and of file pages counted once but in full."""
+    anonymous, files = 0, defaultdict(int)
+    for pid in pids:
+        with contextlib.suppress(OSError, IndexError):  # An agent has exited.
+            rollup = Path(f"/proc/{pid}/smaps_rollup").read_text()
+            anonymous += int(rollup.partition("Pss_Anon:")[2].split()[0])
+            for line in Path(f"/proc/{pid}/smaps").read_text().splitlines():
+                name, *words = line.split()
+                if not name.endswith(":"):
+                    mapping = tuple(words)
+                elif name == "Rss:":
+                    resident = int(words[0])
+                elif name == "Anonymous:":
+                    files[mapping] = max(files[mapping], resident - int(words[0]))
+    return anonymous / 1024, sum(files.values()) / 1024
+
+
+def _power_on(rack):
+    """Cut all power; return the seconds from power-on to the first response."""
+    for host in rack.hosts:
+        host.power_off()
+    traffic = SwitchTraffic(Entry("client", lambda: rack.on_switch), VIP, 80)
+    try:
+        wait_until("the client", lambda: traffic.since(0.0), timeout=30.0)
+        began = boot_now()
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda host: host.power_on(), rack.hosts))
+        wait_until("service", lambda: traffic.is_served(began), timeout=120.0)
+        return min(each.end for each in traffic.since(began) if each.is_ok) - began
+    finally:
+        traffic.stop()

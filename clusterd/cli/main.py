@@ -1,5 +1,6 @@
 """Entry point of `clusterctl`: dispatch commands and map errors to exit codes."""
 
+import gc
 import re
 import signal
 import sys
@@ -28,6 +29,9 @@ from clusterd.cli.options import (
     timeout_option,
 )
 from clusterd.cli.session import Session, inform
+
+_GC_THRESHOLD = 50_000
+"""Allocations between garbage collections. Most commands end before the first."""
 
 
 class ErrorDocument(TypedDict):
@@ -146,6 +150,7 @@ def _report_usage_error(error: click.ClickException) -> None:
 
 def main() -> None:
     """Entry point of the `clusterctl` program."""
+    gc.set_threshold(_GC_THRESHOLD)
     for number in (signal.SIGTERM, signal.SIGHUP):
         # Treat these like Ctrl-C, so that cleanup code runs.
         signal.signal(number, signal.default_int_handler)
@@ -154,6 +159,7 @@ def main() -> None:
     except KeyboardInterrupt:
         inform("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)
+    gc.freeze()  # Spares the collections at exit.
     sys.exit(code)
 
 

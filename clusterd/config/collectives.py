@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from clusterd.config.bundles import read_bundle
 from clusterd.config.diagnostic import Code, Span
-from clusterd.config.mapping_reader import MappingReader, kind_of
+from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Path
 from clusterd.config.resources import read_meta
 from clusterd.config.rules import read_rules
@@ -14,7 +14,7 @@ from clusterd.config.schema_load_balancers import SECTION as LOAD_BALANCERS
 from clusterd.config.schema_resources import CLONE, GROUP
 from clusterd.config.schema_rules import COLLECTIVE_RULE
 from clusterd.config.symbols import SymbolTable
-from clusterd.config.yaml_tree import Node, Scalar
+from clusterd.config.yaml_tree import Node, Scalar, kind_of
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import (
     Bundle,

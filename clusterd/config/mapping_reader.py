@@ -6,8 +6,9 @@ from typing import TypeVar
 
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.field import Field, Kind, Shape
+from clusterd.config.includes import DIRECTIVES
 from clusterd.config.report import Path, Report
-from clusterd.config.schema import DIRECTIVES, ROOT
+from clusterd.config.schema import ROOT
 from clusterd.config.text_checks import checked_texts
 from clusterd.config.values import (
     InvalidValueError,
@@ -21,7 +22,7 @@ from clusterd.config.values import (
     read_score,
     read_word,
 )
-from clusterd.config.yaml_tree import MappingNode, Node, Scalar, SequenceNode
+from clusterd.config.yaml_tree import MappingNode, Node, Scalar, SequenceNode, kind_of
 from clusterd.model.score import INFINITY
 
 T = TypeVar("T")
@@ -397,17 +398,6 @@ class MappingReader:
     def _mismatch(self, key: str, node: Node, expected: str, hint: str | None) -> None:
         message = f"`{key}` must be {expected}, not {kind_of(node)}"
         self.report.error(Code.BAD_VALUE, message, node.span, hint)
-
-
-def kind_of(node: Node) -> str:
-    """Describe the type of a YAML node for an error message."""
-    match node:
-        case Scalar():
-            return "nothing" if node.is_null else "a single value"
-        case SequenceNode():
-            return "a list"
-        case MappingNode():
-            return "a mapping"
 
 
 def _not_none(value: T | None) -> T:

@@ -31,9 +31,6 @@ from clusterd.config.schema_resources import (
 from clusterd.config.schema_rules import NODE_RULE, RULE_SHAPES, rules_field
 from clusterd.model.configuration import NodeKind
 
-DIRECTIVES = ("include", "variables")
-"""The top-level keys that the expansion of includes removes before a file is loaded."""
-
 ROOT = Shape(
     name="root",
     title="The file",

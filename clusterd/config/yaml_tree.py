@@ -101,6 +101,17 @@ def decode(data: bytes, file: str) -> tuple[str, Report | None]:
         return good, report
 
 
+def kind_of(node: Node) -> str:
+    """Describe the type of a YAML node for an error message."""
+    match node:
+        case Scalar():
+            return "nothing" if node.is_null else "a single value"
+        case SequenceNode():
+            return "a list"
+        case MappingNode():
+            return "a mapping"
+
+
 def read(text: str, report: Report) -> Node | None:
     """Parse `text`; report the error and return None if that fails."""
     if len(text) > SIZE_MAX:

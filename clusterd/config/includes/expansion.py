@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from clusterd.config.diagnostic import Code, Diagnostic
+from clusterd.config.includes import DIRECTIVES
 from clusterd.config.includes.output import Expanded, write_lines
 from clusterd.config.includes.source import Source
 from clusterd.config.includes.tree import Origin, Table, is_empty, overlay
@@ -23,9 +24,7 @@ from clusterd.config.includes.variables import (
     Usage,
     Variables,
 )
-from clusterd.config.mapping_reader import kind_of
 from clusterd.config.report import START, suggestion
-from clusterd.config.schema import DIRECTIVES
 from clusterd.config.yaml_tree import (
     SIZE_MAX,
     MappingNode,
@@ -33,6 +32,7 @@ from clusterd.config.yaml_tree import (
     Scalar,
     SequenceNode,
     decode,
+    kind_of,
 )
 
 DEPTH_MAX = 8

@@ -10,7 +10,8 @@ from typing import TypeAlias
 
 from clusterd.config.diagnostic import Code, Span
 from clusterd.config.emitter import quoted
-from clusterd.config.field import Kind, Shape
+from clusterd.config.field import Kind
+from clusterd.config.includes import DIRECTIVES
 from clusterd.config.includes.source import REFERENCE, Source
 from clusterd.config.includes.tree import (
     Entry,
@@ -21,15 +22,14 @@ from clusterd.config.includes.tree import (
     Value,
     is_empty,
 )
-from clusterd.config.mapping_reader import kind_of
 from clusterd.config.report import Path, Report, split_lines, suggestion
-from clusterd.config.schema import DIRECTIVES, ROOT, SHAPES
 from clusterd.config.yaml_tree import (
     NULLS,
     MappingNode,
     Node,
     Scalar,
     SequenceNode,
+    kind_of,
     read,
 )
 
@@ -206,7 +206,7 @@ class Substitution:
         if node.is_null:
             return Text(origin, "")
         text = self.text(node)
-        if _has_reference(node) and _takes_collection(ROOT, path):
+        if _has_reference(node) and _takes_collection(path):
             return _collection(text, origin)
         return Text(origin, _spelling(text, is_plain=node.is_plain))
 
@@ -231,10 +231,13 @@ _FREE_TEXT_SHAPES = ("route", "raw-lines")
 """Their texts may contain commas and brackets, so a variable is always one text."""
 
 
-def _takes_collection(shape: Shape, path: Path) -> bool:
+def _takes_collection(path: Path, within: str = "") -> bool:
     """Return whether the schema has a list or mapping at `path` (without indexes)."""
+    from clusterd.config.schema import ROOT, SHAPES  # noqa: PLC0415  # Loads the model.
+
     if not path:
         return True
+    shape = SHAPES[within] if within else ROOT
     if path[0] not in shape.allowed:
         return False
     found, rest = shape.field(path[0]), path[1:]
@@ -242,7 +245,7 @@ def _takes_collection(shape: Shape, path: Path) -> bool:
         return shape.name not in _FREE_TEXT_SHAPES
     if found.shape:
         is_named = found.kind in (Kind.TABLES, Kind.OPERATIONS)
-        return _takes_collection(SHAPES[found.shape], rest[1:] if is_named else rest)
+        return _takes_collection(rest[1:] if is_named else rest, found.shape)
     lists = (Kind.RESOURCES, Kind.NAMES, Kind.NAME_LISTS)
     return found.kind in lists or (found.kind is Kind.TEXTS and not rest)
 

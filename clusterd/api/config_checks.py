@@ -51,8 +51,13 @@ from clusterd.model.rule_matching import resource_pattern
 from clusterd.net.addresses import hosts_of
 from clusterd.netlink.addresses import canonical
 from clusterd.policy.remotes.hosting import coupling_resources
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4, format_4_settings
-from clusterd.state.load_balancers.format_2 import format_3_users
+from clusterd.state.formats import (
+    FORMAT_2,
+    FORMAT_3,
+    FORMAT_4,
+    format_3_users,
+    format_4_settings,
+)
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.pair import (

@@ -1,7 +1,7 @@
 """Data types of the `load-balancers` configuration: listeners, routes, backend pools.
 
-They are stored only from Raft log format 2 on; `state.load_balancers.format_2` lists
-the settings that need format 3.
+They are stored only from Raft log format 2 on; `state.formats` lists the settings that
+need format 3.
 
 Times are in seconds. A secret is named without its `secret:` prefix.
 """

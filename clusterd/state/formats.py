@@ -5,10 +5,13 @@ next format, and keeps its default until an operator finalizes the upgrade.
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import fields, replace
 from functools import partial
+from typing import Any
 
-from clusterd.model.configuration import Configuration, OperationDefaults
+from clusterd.model import load_balancer as lb
+from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
+from clusterd.model.configuration import Configuration, OperationDefaults, Properties
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
 from clusterd.model.resource import (
     Clone,
@@ -21,7 +24,6 @@ from clusterd.model.resource import (
 )
 from clusterd.state.command import Finalize
 from clusterd.state.history import accept, entry
-from clusterd.state.load_balancers.format_2 import format_3_users, in_format_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
@@ -39,6 +41,19 @@ FORMAT = FORMAT_4
 """The newest format that this version reads and writes."""
 _NEWEST_FORMAT = {"0.1.0": FORMAT_1, "0.2.0": FORMAT_2, "0.3.0": FORMAT_3}
 """The newest format of each earlier release."""
+_FIRST_NEW_FIELD: dict[type, dict[str, int]] = {
+    Properties: {"trust_vm_watchdog": FORMAT_3, "tiebreaker": FORMAT_4},
+    Clone: {"synchronous_replicas": FORMAT_4},
+    BalancerApiSettings: {"ports": FORMAT_3, "max_connections": FORMAT_4},
+    AddressRange: {"group": FORMAT_3},
+    lb.LoadBalancer: {},  # `_in_format` descends only into the classes listed here.
+    lb.Listener: {"timeouts": FORMAT_3},
+    lb.Route: {"redirect_kind": FORMAT_3},
+    lb.Pool: {"member_tls": FORMAT_3},
+    lb.PoolMember: {"check_address": FORMAT_3},
+    lb.HealthCheck: {"tls": FORMAT_3},
+}
+"""The format that a field and all fields after it need; new fields are put last."""
 
 
 def can_read(version: str, number: int) -> bool:
@@ -73,22 +88,14 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         reset = partial(replace, ignores_target=False)
         tops = tuple(map_primitives(each, reset) for each in configuration.resources)
         configuration = replace(configuration, resources=tops)
+    parts = ["properties", "balancer_api"] if number < FORMAT_4 else []
     if number < FORMAT_4 and any(_clone_settings(configuration)):
-        tops = tuple(map(_without_clone_settings, configuration.resources))
-        configuration = replace(configuration, resources=tops)
-    if number < FORMAT_4 and configuration.properties.tiebreaker is not None:
-        unset = replace(
-            configuration.properties, tiebreaker=None, tiebreaker_agent=None
-        )
-        configuration = replace(configuration, properties=unset)
-    if number < FORMAT_4 and (api := configuration.balancer_api) is not None:
-        api = replace(api, max_connections=None, shared_networks=())
-        configuration = replace(configuration, balancer_api=api)
-    if number < FORMAT_3 and configuration.properties.trust_vm_watchdog is not None:
-        properties = replace(configuration.properties, trust_vm_watchdog=None)
-        configuration = replace(configuration, properties=properties)
-    if number < FORMAT_3 and format_3_users(configuration):
-        configuration = in_format_2(configuration)
+        parts.append("resources")
+    if number < FORMAT_3:
+        parts.append("load_balancers")
+    for name in parts:
+        part = _in_format(getattr(configuration, name), number)
+        configuration = replace(configuration, **{name: part})
     if number >= FORMAT_2:
         return configuration
     resources = configuration.resources
@@ -148,16 +155,34 @@ def _clone_settings(configuration: Configuration) -> Iterator[str]:
             yield f"`{each.name}`: `rejoin-command`"
 
 
-def _without_clone_settings(top: Resource) -> Resource:
-    if not isinstance(top, Clone):
-        return top
-    return replace(
-        top,
-        synchronous_replicas=None,
-        rejoin_command=None,
-        rejoin_if=None,
-        rejoin_timeout=None,
-    )
+def _in_format(value: Any, number: int) -> Any:
+    """Reset the fields and drop the items that format `number` lacks, recursively."""
+    if isinstance(value, tuple):
+        kept = (e for e in value if number >= FORMAT_3 or not _is_format_3_item(e))
+        return tuple(_in_format(each, number) for each in kept)
+    if (first_new := _FIRST_NEW_FIELD.get(type(value))) is None:
+        return value
+    known = {}
+    for field in fields(value):
+        if first_new.get(field.name, 0) > number:
+            break
+        known[field.name] = _in_format(getattr(value, field.name), number)
+    return type(value)(**known)
+
+
+def _is_format_3_item(item: object) -> bool:
+    if isinstance(item, lb.RouteMatch):
+        return item.field.value not in ("host", "path", "header", "cookie")
+    return isinstance(item, lb.PoolMember) and bool(item.host_name)
+
+
+def format_3_users(configuration: Configuration) -> list[str]:
+    """Name the load balancers and API settings that format 2 cannot store."""
+    parts = [
+        *((f"load balancer `{e.name}`", e) for e in configuration.load_balancers),
+        ("`load-balancer-api`", configuration.balancer_api),
+    ]
+    return [name for name, part in parts if _in_format(part, FORMAT_2) != part]
 
 
 def format_4_settings(configuration: Configuration) -> Iterator[str]:

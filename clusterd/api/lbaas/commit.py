@@ -28,9 +28,8 @@ from clusterd.api.proxy_checks import check_balancers
 from clusterd.config.diagnostic import Severity
 from clusterd.model.configuration import Configuration
 from clusterd.state.command import SetApiBalancer
-from clusterd.state.formats import FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT_2, FORMAT_3, format_3_users
 from clusterd.state.load_balancers.api_records import split, taken_claims
-from clusterd.state.load_balancers.format_2 import format_3_users
 from clusterd.state.load_balancers.servers import find_balancer
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal

@@ -9,8 +9,7 @@ from clusterd.config.loader import load
 from clusterd.config.writer import write
 from clusterd.model.user import Role, TokenKind, TokenScope, UserToken
 from clusterd.state.command import AddUserToken, Finalize
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
-from clusterd.state.load_balancers.format_2 import format_3_users
+from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4, format_3_users
 from tests.fakes.lbaas import SETTINGS, Lbaas, backend_with
 
 SUBNET, ROOT, POOL, OTHER = (str(uuid.UUID(int=n << 100)) for n in range(1, 5))

@@ -4,12 +4,8 @@ A failed write does not keep the gate closed: an unanswered probe would block th
 resource on every node. Only the starts that need the file fail.
 """
 
-from dataclasses import replace
-
-from clusterd.executor.inputs import Begin
-from clusterd.executor.results import result_without_agent
 from clusterd.model.managed_file import ManagedFile, stamps_of
-from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import Operation
 from clusterd.node.inputs import FilesWritten
 from clusterd.state.files import describe, operation_needs
 from clusterd.state.replicated import Replicated
@@ -33,16 +29,13 @@ class FileGate:
             self._matched = files
         return files is self._matched
 
-    def failed_start(self, state: Replicated, begin: Begin) -> OperationResult | None:
-        """Return the result of a start that needs a file that could not be written."""
-        operation, errors = begin.operation, self._written.errors
+    def failure_reason(self, state: Replicated, operation: Operation) -> str:
+        """Return why a start must fail for a file that could not be written, or ""."""
+        errors = self._written.errors
         if not errors or operation.operation not in ("start", "migrate_from"):
-            return None
+            return ""
         needs = operation_needs(state.configuration, operation)
         for file in state.files:
             if file.name in errors and needs.includes(file):
-                code = ExitCode.GENERIC_ERROR
-                result = result_without_agent(operation, operation.node, code, 0.0)
-                reason = f"cannot write {describe(file.name)}: {errors[file.name]}"
-                return replace(result, reason=reason)
-        return None
+                return f"cannot write {describe(file.name)}: {errors[file.name]}"
+        return ""

@@ -21,6 +21,7 @@ from clusterd.executor.inputs import (
 )
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
+from clusterd.executor.results import result_without_agent
 from clusterd.membership.renewals import Renewals
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.exclusive import release_of, release_setting
@@ -28,7 +29,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState, machine_boot_id
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
-from clusterd.model.result import OperationResult, Outcome
+from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Operation
 from clusterd.node.deleted_resources import DeletedResources
 from clusterd.node.effects import Effect, LogNote
@@ -276,12 +277,13 @@ class ResourceHost:
         )
         effects: list[Effect] = []
         for each in ready:
-            failure = isinstance(each, Begin) and (
-                self._files.failed_start(state, each)
-                or self._secrets.failure(state, each.operation)
-            )
-            if failure:
-                self._report(failure)
+            if isinstance(each, Begin) and (
+                reason := self._files.failure_reason(state, each.operation)
+                or self._secrets.failure_reason(state, each.operation)
+            ):
+                operation, code = each.operation, ExitCode.GENERIC_ERROR
+                result = result_without_agent(operation, operation.node, code, 0.0)
+                self._report(replace(result, reason=reason))
             else:
                 effects.extend(self.feed_executor(each))
         return effects

@@ -4,12 +4,8 @@ As with `node.file_gate`, a failure opens the gate for probes and monitors, and 
 the operations that would load the old value.
 """
 
-from dataclasses import replace
-
-from clusterd.executor.results import result_without_agent
 from clusterd.model.agent import RELOAD
 from clusterd.model.names import history_name
-from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.secrets import secret_references
 from clusterd.model.status import Operation
 from clusterd.node.inputs import SecretsInstalled
@@ -31,18 +27,13 @@ class SecretGate:
             tried.get(e) != state.secrets.get(e) for e in _needs(state, operation)
         )
 
-    def failure(
-        self, state: Replicated, operation: Operation
-    ) -> OperationResult | None:
-        """Return the result of a start or reload whose secret is outdated here."""
+    def failure_reason(self, state: Replicated, operation: Operation) -> str:
+        """Return why a start or reload must fail for an outdated secret, or ""."""
         errors = self.report.errors
         if errors and operation.operation in ("start", "migrate_from", RELOAD):
             for name in sorted(_needs(state, operation) & errors.keys()):
-                code = ExitCode.GENERIC_ERROR
-                result = result_without_agent(operation, operation.node, code, 0.0)
-                reason = f"cannot update secret {name}: {errors[name]}"
-                return replace(result, reason=reason)
-        return None
+                return f"cannot update secret {name}: {errors[name]}"
+        return ""
 
 
 def _needs(state: Replicated, operation: Operation) -> set[str]:

@@ -284,7 +284,7 @@ class _View:
         if basis == "pending":
             return (
                 "to specify how it is stopped on quorum loss, set the meta attribute"
-                " `release` or declare the stop method in the agent's metadata"
+                " `release` or declare the release class in the agent's metadata"
             )
         if basis == "unleased":
             if self._has_fencing:

@@ -69,7 +69,9 @@ def ca_findings(end_wall: float, now_wall: float) -> Iterator[Finding]:
         text = "the cluster CA has expired: no member or user can connect"
         yield "error", text, EXTEND_HINT
     elif left <= CA_WARNING_DAYS * _DAY:
-        text = f"the cluster CA expires in {_days(left)}, and all certificates with it"
+        text = (
+            f"the cluster CA expires in {days_text(left)}, and all certificates with it"
+        )
         severity: Severity = "error" if left <= CERTIFICATE_DAYS * _DAY else "warning"
         yield severity, text, "clusterctl cluster key rotate"
 
@@ -84,7 +86,7 @@ def node_findings(
         yield "error", f"the certificate of {node} has expired", hint
     elif left <= CERTIFICATE_DAYS * _DAY:
         hint = f"on {node}: check the clock, then systemctl reload clusterd"
-        yield "warning", f"the certificate of {node} expires in {_days(left)}", hint
+        yield "warning", f"the certificate of {node} expires in {days_text(left)}", hint
 
 
 def user_state(user: User, now_wall: float) -> UserState:
@@ -108,13 +110,14 @@ def user_findings(
     if wanted == "expired":
         when, hint = "has expired", f"{hint}, or clusterctl user remove {first.name}"
     else:
-        when = f"expires in {_days(first.expires_wall - now_wall)}"
+        when = f"expires in {days_text(first.expires_wall - now_wall)}"
     text = f"the certificate of user {first.name} {when}"
     if others:
         text += f"; also {wanted}: {abbreviate([each.name for each in others])}"
     yield "warning", text, hint
 
 
-def _days(seconds: float) -> str:
+def days_text(seconds: float) -> str:
+    """Format a duration in whole days."""
     days = int(seconds / _DAY)
     return {0: "less than a day", 1: "1 day"}.get(days, f"{days} days")

@@ -34,6 +34,7 @@ from clusterd.views.certificates import (
     node_findings,
     user_findings,
 )
+from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
 from clusterd.views.pair import can_take_over
@@ -46,6 +47,11 @@ CLOCK_SKEW_MAX = 1.0
 """Seconds. Safety does not depend on wall clocks, but comparing logs does."""
 FINDINGS_LISTED = 5
 """Findings shown for each check in a cluster with remote members."""
+_NEED_CLUSTER = {
+    **dict.fromkeys(("links", "votes", "certificates"), "not checked: no cluster"),
+    "timing": "the daemon has real-time priority; nftables is not checked",
+}
+"""The checks for which only a member has all data, and their text on another node."""
 
 Finding: TypeAlias = tuple[Verdict, str, str]
 """Severity, description and suggested fix."""
@@ -69,6 +75,9 @@ def health_document(
             findings += _unreachable([e for e in found if e.node not in remotes])
         if name == "votes":
             findings += _missing_votes(state, found)
+        if not state.cluster and name in _NEED_CLUSTER:
+            hint = "check again once this node is a member"
+            findings = findings or [("ok", _NEED_CLUSTER[name], hint)]
         checks += check_documents(name, ok_text, findings, is_limited=bool(remotes))
     if timing and (advice := timing_advice(parse_timing(timing), peers)):
         checks.append(_document("profile", *advice))
@@ -83,10 +92,13 @@ def health_document(
         _document("secrets", "warning", e["text"], e["next"])
         for e in (*behind_problems(state), *difference_problems(state))
     ]
-    checks += [
-        _document("protection", "ok", text, hint)
-        for text, hint in summaries(protection_documents(state, timing))
-    ]
+    protection = protection_documents(state, timing)
+    checks += [_document("protection", "ok", *each) for each in summaries(protection)]
+    if state.cluster and vitals and not state.is_remote(found[0].node):
+        checks += [
+            _document(name, "ok", *each)
+            for name, each in checklist_advice(state, protection, vitals[0].wall)
+        ]
     return {
         "cluster": state.cluster,
         "node": found[0].node,
@@ -288,6 +300,8 @@ def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 
 def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     if state.configuration.has_fencing:
+        text = "a fence device is configured; whether it works is not checked"
+        yield "ok", text, "clusterctl fencing test NODE"
         return
     stuck = dict.fromkeys(
         each["resource"]
@@ -426,11 +440,7 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
         "no resource that must not run twice is enabled in systemd",
         _units,
     ),
-    (
-        "fencing",
-        "every resource that needs fencing to fail over has a fence device",
-        _fencing,
-    ),
+    ("fencing", "no resource needs a fence device to fail over", _fencing),
     ("versions", "every node runs the same clusterd version", _versions),
     ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
     ("disk", "enough free space for the Raft log", _disk),

@@ -6,6 +6,7 @@ released ones and never change, so `failed` and `decided` entries must keep thei
 beginning for as long as a cluster can write log format 2.
 """
 
+from clusterd.model.history import HistoryEntry
 from clusterd.state.documents import HistoryDocument, ProblemDocument, ProblemKind
 
 _OPERATIONS = {
@@ -35,6 +36,11 @@ def entry_subjects(entry: HistoryDocument) -> list[str]:
     if entry.get("operation") or entry["kind"] != "decided":
         return entry.get("subjects", [])
     return [e for e in entry["text"].partition(": ")[0].split()[1:] if e != "→"]
+
+
+def is_backup_request(entry: HistoryEntry) -> bool:
+    """Tell whether an entry records a backup; no log format has a field for that."""
+    return entry.kind == "audit" and entry.text.startswith("backup requested ")
 
 
 def problem_kind(problem: ProblemDocument) -> ProblemKind | None:

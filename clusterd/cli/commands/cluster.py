@@ -290,6 +290,10 @@ def health(session: Session) -> int:
     created. A summary of `status` is included: an error if that is FAILED, and a
     warning for other problems. Exits with 2 if there are errors.
 
+    It also advises on watchdogs, stop timeouts, alerts, backups and the firewall. A
+    bullet marks advice, or something that you must check yourself; in JSON, that is the
+    verdict `ok` with a `next` step.
+
     Use it after setup and before maintenance. For resources and their failures, use
     `status`; for the cluster's name and size, `cluster info`.
 

@@ -9,6 +9,8 @@ _SIGNS = {
     "warning": Span("⚠", Style.WARN),
     "error": Span("✖", Style.BAD),
 }
+_ADVICE = Span("•")
+"""For `ok` with a suggested step. Released clients know no fourth verdict."""
 
 
 def render_health(document: HealthDocument, width: int) -> Lines:
@@ -20,7 +22,9 @@ def render_health(document: HealthDocument, width: int) -> Lines:
     for each in checks:
         name = each["check"].ljust(column)
         first, *rest = wrap_text(each["text"], width - len(indent))
-        lines.append(line(" ", _SIGNS[each["verdict"]], " ", name, first))
+        is_advice = each["verdict"] == "ok" and each["next"]
+        sign = _ADVICE if is_advice else _SIGNS[each["verdict"]]
+        lines.append(line(" ", sign, " ", name, first))
         lines += [line(indent, more) for more in rest]
         if each["next"]:
             hints = wrap_text(f"→ {each['next']}", width - len(indent))

@@ -11,14 +11,13 @@ from clusterd.config.cib.convert_values import flag_of
 from clusterd.config.cib.document import Document, Element, line_of
 from clusterd.config.import_report import ImportReport
 from clusterd.config.values import is_name
-from clusterd.model.agent import AgentName
+from clusterd.model.agent import ALERT
 from clusterd.model.cib import Expression
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import RuledLocation
 from clusterd.model.names import ConstraintName, ResourceName
 from clusterd.model.resource import Meta, OperationSpec, Primitive, Role
 
-_AGENT = AgentName("ocf", "clusterd", "Alert")
 _EVENTS = {
     "select_nodes": "node-lost node-online",
     "select_fencing": "fenced fencing-failed",
@@ -100,10 +99,10 @@ def _resource(
     meta = _values(document, owners, "meta_attributes", report)
     is_enabled = flag_of(meta.pop("enabled", None)) is not False
     for each in meta:
-        text = f"`{each}` of alert `{name}`: `{_AGENT}` has no such setting"
+        text = f"`{each}` of alert `{name}`: `{ALERT}` has no such setting"
         report.left_behind(line, text)
     text = (
-        f"alert `{name}` was converted to a `{_AGENT}` resource; `{path}` runs as root"
+        f"alert `{name}` was converted to a `{ALERT}` resource; `{path}` runs as root"
     )
     report.review(
         line, f"{text} on one node (Pacemaker runs it as hacluster on every node)"
@@ -111,7 +110,7 @@ def _resource(
     words = ["env", *(f"{key}={value}" for key, value in variables.items()), path]
     return Primitive(
         name=ResourceName(name),
-        agent=_AGENT,
+        agent=ALERT,
         params={"command": shlex.join(words), "events": events},
         operations=_OPERATIONS,
         # Resource defaults do not apply to Pacemaker's alerts.

@@ -38,7 +38,7 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
     document = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])
 
     names = [e["check"] for e in document["checks"] if e["check"] != "protection"]
-    assert len(names) == len(set(names)) == 12
+    assert len(names) == len(set(names)) == 17
     assert {each["verdict"] for each in document["checks"]} == {"ok"}
 
 

@@ -28,7 +28,7 @@ from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
 from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.layout import line
-from clusterd.cli.options import saved_option, session_options
+from clusterd.cli.options import DOCUMENT_FORMATS, saved_option, session_options
 from clusterd.cli.preview import with_config_text
 from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.replay import (
@@ -113,14 +113,15 @@ FORMATS = ("view", "corpus", "dot", "scores")
 )  # fmt: skip
 @click.option("--out", metavar="DIR", help="Write one output file per CIB into DIR.")
 @event_options
-@session_options()
+@session_options(*DOCUMENT_FORMATS)
 def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
     """Show what the cluster would do now, or after simulated events.
 
     Nothing is changed, and no daemon is needed for CIB files or saved scheduler
-    inputs. In the output, steps with the same number would run in parallel. Exits
-    with 10 if there are actions, 0 if there are none, and 64 if a file cannot be read
-    (the other files are still shown).
+    inputs. The output starts with the interruptions. `-o wide` adds every node,
+    resource and step; steps with the same number would run in parallel. Exits with 10
+    if there are actions, 0 if there are none, and 64 if a file cannot be read (the
+    other files are still shown).
 
     Examples:
       clusterctl simulate --node-fail node2
@@ -287,7 +288,13 @@ def _show(
     for number, found in enumerate(documents):
         if number:
             session.write("")
-        session.print_lines(render_simulation(found, session.table_width))
+        lines = render_simulation(
+            found,
+            session.table_width,
+            is_wide=session.output == "wide",
+            is_one_of_several=len(documents) > 1,
+        )
+        session.print_lines(lines)
         for warning in found["warnings"]:
             session.inform(warning)
     if replayed is not None:

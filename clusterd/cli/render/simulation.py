@@ -18,41 +18,70 @@ from clusterd.cli.layout import (
     Lines,
     Span,
     Style,
+    count_noun,
     line,
     table,
     wrap_lines,
 )
 
 
-def render_simulation(document: SimulationDocument, width: int | None) -> Lines:
-    """Render one simulation. With `width` None, rows do not wrap."""
-    lines: list[Line] = [_header(document), BLANK_LINE]
-    if document["events"]:
-        lines += [
-            line(Span("EVENT  ", Style.BOLD), each) for each in document["events"]
-        ]
-        lines += [BLANK_LINE]
-    if document["interruptions"]:
-        rows = map(_interruption, document["interruptions"])
-        lines += [*table(("INTERRUPTED", "FOR"), rows, width), BLANK_LINE]
-    lines += table(
-        ("NODE", "STATE", "AFTER", "KIND"), map(_node, document["nodes"]), width
-    )
+def render_simulation(
+    document: SimulationDocument,
+    width: int | None,
+    *,
+    is_wide: bool = False,
+    is_one_of_several: bool = False,
+) -> Lines:
+    """Render one simulation. With `width` None, rows do not wrap.
+
+    The interruptions come first, unless a title has to separate several simulations.
+    `is_wide` adds the steps, and the nodes and resources that need no attention.
+    """
+    impact = (*_interruptions(document, width), *_quorum_warning(document))
+    events = (line(Span("EVENT  ", Style.BOLD), each) for each in document["events"])
+    title = (_header(document), *events)
+    lines: list[Line] = [*title]
+    if impact and is_one_of_several:
+        lines += [BLANK_LINE, *impact]
+    elif impact:
+        lines[:0] = [*impact, BLANK_LINE]
+    if nodes := [e for e in document["nodes"] if is_wide or not _stays_online(e)]:
+        rows = map(_node, nodes)
+        lines += [BLANK_LINE, *table(("NODE", "STATE", "AFTER", "KIND"), rows, width)]
     if document["summary"]:
         lines += [BLANK_LINE, line(Span("CHANGES", Style.BOLD))]
         lines += [line("  ", each) for each in document["summary"]]
-    if document["steps"]:
+    has_failure = any(each["fails"] is not None for each in document["steps"])
+    shows_steps = is_wide or has_failure
+    if document["steps"] and shows_steps:
         lines += [BLANK_LINE, *_steps(document["steps"], width)]
     if document["stuck"]:
-        has_failure = any(each["fails"] is not None for each in document["steps"])
         why = "skipped because of the failure" if has_failure else "blocked"
         lines += [BLANK_LINE, line(Span("NOT DONE", Style.BAD), f"  {why}")]
         lines += [line("  ", each) for each in document["stuck"]]
-    if document["resources"]:
-        rows = map(_placement_row, document["resources"])
+    places = [e for e in document["resources"] if is_wide or _needs_attention(e)]
+    if places:
+        rows = map(_placement_row, places)
         lines += [BLANK_LINE, *table(("RESOURCE", "NOW", "AFTER", "NOTE"), rows, width)]
-    lines += [BLANK_LINE, *_final_state(document), _footer(document)]
+    lines += [BLANK_LINE, *(_final_counts(document) if is_wide else ())]
+    lines.append(_footer(document, shows_steps=shows_steps))
     return wrap_lines(lines, width)
+
+
+def _stays_online(node: NodeStateDocument) -> bool:
+    return node["state"] == node["after"] == "online"
+
+
+def _needs_attention(place: PlaceDocument) -> bool:
+    """Tell whether a resource has a note or stays stopped, which no change shows."""
+    return bool(place["note"]) or not (place["now"] or place["after"])
+
+
+def _interruptions(document: SimulationDocument, width: int | None) -> Lines:
+    if not document["interruptions"]:
+        return ()  # None are computed after a failed step, or for a node that is off.
+    rows = map(_interruption, document["interruptions"])
+    return table(("INTERRUPTED", "FOR"), rows, width)
 
 
 def _header(found: SimulationDocument) -> Line:
@@ -108,23 +137,28 @@ def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
     return name, f"no {role} instance: {time}" if total else time
 
 
-def _final_state(document: SimulationDocument) -> Lines:
-    """Render the final resource count per node, and any quorum warning."""
+def _final_counts(document: SimulationDocument) -> Lines:
+    """Render the final resource count per node."""
+    if document["votes"] is None or not document["events"]:
+        return ()
     counts = Counter(where[1] for p in document["resources"] for where in p["after"])
     shares = [f"{n['name']} {counts[n['name']]}" for n in document["nodes"]]
+    return (line(Span("AFTER  ", Style.BOLD), f"{' · '.join(shares)} resources"),)
+
+
+def _quorum_warning(document: SimulationDocument) -> Lines:
     votes = document["votes"]
     if votes is None or not document["events"]:
         return ()
-    lines = [line(Span("AFTER  ", Style.BOLD), f"{' · '.join(shares)} resources")]
     quorum = f"{votes['present']} of {votes['expected']} votes"
     if not document["quorate"]:
         is_assumed = 2 * votes["present"] > votes["expected"]
         warning = f"NO QUORUM: {'assumed' if is_assumed else quorum}"
-        lines.append(line(Span("WARN   ", Style.BAD), warning))
-    elif not votes["to_spare"]:
+        return (line(Span("WARN   ", Style.BAD), warning),)
+    if not votes["to_spare"]:
         warning = f"{quorum}: ONE MORE FAILURE LOSES QUORUM"
-        lines.append(line(Span("WARN   ", Style.WARN), warning))
-    return tuple(lines)
+        return (line(Span("WARN   ", Style.WARN), warning),)
+    return ()
 
 
 def _placement_row(place: PlaceDocument) -> tuple[Cell, ...]:
@@ -137,8 +171,12 @@ def _where(entries: list[list[str]]) -> str:
     return ", ".join(" ".join(entry) for entry in entries) or "Stopped"
 
 
-def _footer(found: SimulationDocument) -> Line:
-    text = _count(found["steps"])
+def _footer(found: SimulationDocument, *, shows_steps: bool) -> Line:
+    steps = found["steps"]
+    if steps and not shows_steps:
+        text = f"{count_noun(len(steps), 'step')}; for details, add -o wide."
+    else:
+        text = _count(steps)
     recheck = found["recheck_at"]
     later = (
         f" The scheduler would run again at {_format_utc(recheck)}." if recheck else ""

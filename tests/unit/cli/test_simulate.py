@@ -83,12 +83,11 @@ def test_healthy_cluster_has_no_actions(cib: Path) -> None:
 
 
 def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
-    result = _simulate("--cib", cib, "--node-down", "n1")
+    result = _simulate("--cib", cib, "--node-down", "n1", "-o", "wide")
 
     assert result.return_value == Exit.DIFFERS
     assert result.output.replace(str(cib), "site.xml") == (
         "site.xml   at 2014-05-13 16:53:20 UTC   quorum\n"
-        "\n"
         "EVENT  n1 is powered off\n"
         "\n"
         "NODE  STATE\n"
@@ -236,7 +235,7 @@ def test_config_option_simulates_unapplied_configuration(
     tried, refused = console(
         server.path,
         tmp_path,
-        f"simulate --config {site} --node-fail n1",
+        f"simulate --config {site} --node-fail n1 -o wide",
         f"simulate --config {bad}",
     )
 
@@ -244,3 +243,13 @@ def test_config_option_simulates_unapplied_configuration(
     assert "start db" in tried.stdout
     assert refused.code == Exit.USAGE
     assert "agnt" in refused.stderr
+
+
+def test_each_of_several_simulations_starts_with_its_title(cib: Path) -> None:
+    failure = ("--op", "db_monitor_10000@n1=7")
+
+    one, two = _simulate(cib, *failure).output, _simulate(cib, cib, *failure).output
+
+    assert one.startswith("INTERRUPTED")
+    assert "failed" in one.partition("NOTE")[2]
+    assert two.startswith(str(cib))

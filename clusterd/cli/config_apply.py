@@ -7,11 +7,13 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import DiagnosticDocument
 from clusterd.cli.changes import ChangeOptions, wants_wait
 from clusterd.cli.config_files import ConfigFile
 from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
-from clusterd.cli.layout import plain_text
+from clusterd.cli.known_warnings import new_warnings
+from clusterd.cli.layout import count_noun, plain_text
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
@@ -24,7 +26,8 @@ from clusterd.cli.waiting import (
     report_interrupt,
     wait_for_effects,
 )
-from clusterd.state.name_lists import abbreviate
+from clusterd.state.documents import ProtectionDocument
+from clusterd.views.protection_text import changed_protection, may_run_twice
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
@@ -66,6 +69,8 @@ class _ApplyRequest:
         self._session = session
         self._args = args
         self._file = file
+        self._diagnostics: list[DiagnosticDocument] = []
+        """Those of the latest response, with their positions in the submitted text."""
 
     def submit(self, *, dry_run: bool = False) -> ApplyAnswer:
         """Apply the text, or only validate and plan it. Raises ApiError."""
@@ -78,13 +83,34 @@ class _ApplyRequest:
                 self._args = rebase_request(self._session, self._args, error)
         return self._send(dry_run=dry_run)
 
+    def show(self, response: ApplyAnswer) -> None:
+        """Print the differences and the new warnings of the latest, valid response."""
+        session, warnings = self._session, self._diagnostics
+        if session.is_data_output:
+            return
+        # A retry is compared with its own first attempt, whose output may be lost.
+        if response["changes"] or not self._args["request_id"]:
+            until = response["index"] - 1 if response["changed"] else response["index"]
+            warnings = new_warnings(session, warnings, response["base"], until)
+        if known := len(self._diagnostics) - len(warnings):
+            session.inform(
+                f"{count_noun(known, 'earlier warning')} not repeated; see:"
+                f" clusterctl config diff --version {response['version']}"
+            )
+        shown = response.copy()
+        shown["diagnostics"] = self._relocate(warnings)
+        show_comparison(session, shown)
+
+    def _relocate(self, found: list[DiagnosticDocument]) -> list[DiagnosticDocument]:
+        return found if self._file is None else self._file.relocate(found)
+
     def _send(self, *, dry_run: bool) -> ApplyAnswer:
         args = {**self._args, "dry_run": dry_run, "with_configuration": dry_run}
         response = cast(
             "ApplyAnswer", self._session.send_configuration("config-apply", args)
         )
-        if self._file is not None:
-            response["diagnostics"] = self._file.relocate(response["diagnostics"])
+        self._diagnostics = response["diagnostics"]
+        response["diagnostics"] = self._relocate(self._diagnostics)
         add_preview(self._session, response)
         return response
 
@@ -101,8 +127,7 @@ def apply_text(
 
     With `if_version` in `args`, the text is based on that version, and later changes to
     other settings are merged in. `check` sees the preview before anything is committed.
-    If the text comes from `file`, diagnostics point there, and the protection of all
-    resources is reported, not only where it changes.
+    If the text comes from `file`, diagnostics point there.
     """
     is_whole_file = file is not None
     request = _ApplyRequest(
@@ -116,16 +141,17 @@ def apply_text(
         if check is not None:
             check(preview)
         if options["dry_run"]:
+            request.show(preview)
             return _report_dry_run(session, preview, is_whole_file=is_whole_file)
         if must_confirm:
-            show_comparison(session, preview)
+            request.show(preview)
             if preview["changes"]:
                 click.confirm("Proceed?", abort=True, err=True)
     response = request.submit()
     if not response["ok"]:
         return _report_invalid(session, response)
     if not must_confirm:
-        show_comparison(session, response)
+        request.show(response)
     return _wait_and_report(session, response, options, is_whole_file=is_whole_file)
 
 
@@ -156,9 +182,19 @@ def _wait_and_report(
         # Replace the predicted protection with what the nodes found on starting.
         status = session.status()
         if "protection" in status:
-            response["protection"] = status["protection"]
+            found = status["protection"]
+            if "protection" in response:
+                response["protection_changed"] = _changed_since(response, found)
+            response["protection"] = found
     _show_protection(session, response, is_whole_file=is_whole_file)
     return _report_result(session, response, waited)
+
+
+def _changed_since(response: ApplyAnswer, found: list[ProtectionDocument]) -> list[str]:
+    """Return the predicted changes of protection, and those that were not foreseen."""
+    predicted = response.get("protection_changed", [])
+    others = changed_protection(response["protection"], found)
+    return [*predicted, *sorted(set(others).difference(predicted))]
 
 
 def _report_invalid(session: Session, response: ApplyAnswer) -> int:
@@ -175,7 +211,6 @@ def _report_dry_run(
     if session.is_data_output:
         session.print_document(ApplyAnswer, response)
     else:
-        show_comparison(session, response)
         _show_protection(session, response, is_whole_file=is_whole_file)
         if response["changes"]:
             session.inform(
@@ -194,8 +229,6 @@ def show_comparison(session: Session, response: ComparisonDocument) -> None:
         session.inform(diagnostics)
     if response["ok"]:
         session.print_lines(render_comparison(response, session.table_width))
-    if kept := response.get("api_load_balancers"):
-        session.inform(f"load balancers of the API are unchanged: {abbreviate(kept)}")
 
 
 def _show_protection(
@@ -205,7 +238,8 @@ def _show_protection(
     found = [
         each
         for each in response.get("protection", ())
-        if is_whole_file or each["resource"] in changed
+        # A node finds that risk at any time, so it may never have been shown.
+        if each["resource"] in changed or (is_whole_file and may_run_twice(each))
     ]
     if found and not session.is_data_output:
         session.inform(

@@ -4,6 +4,7 @@ These short texts for `clusterctl status` cover the expiry of the node's lease.
 """
 
 from collections.abc import Iterable, Iterator
+from operator import itemgetter
 
 from clusterd.state.documents import ProtectionDocument
 
@@ -13,6 +14,17 @@ _NAMES_MAX = 8
 def may_run_twice(document: ProtectionDocument) -> bool:
     """Tell whether its node found that the resource's `release:` is too optimistic."""
     return "needs" in document
+
+
+def changed_protection(
+    before: Iterable[ProtectionDocument], after: Iterable[ProtectionDocument]
+) -> list[str]:
+    """Return the resources whose protection is new or different, on whichever node."""
+    key = itemgetter(
+        "resource", "release", "mechanism", "wait", "has_fencing", "advice"
+    )
+    known = set(map(key, before))
+    return [each["resource"] for each in after if key(each) not in known]
 
 
 def wait_text(document: ProtectionDocument) -> str:

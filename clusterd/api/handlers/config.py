@@ -75,6 +75,7 @@ from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted
 from clusterd.views.new_checks import with_passing_checks
 from clusterd.views.protection import protection_documents
+from clusterd.views.protection_text import changed_protection
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Configuration")
@@ -457,13 +458,8 @@ async def _preview(
     timing = context.backend.live().timing
     protection = protection_documents(with_settings_in_force(simulated), timing)
     before = protection_documents(state, timing)
-    same = {(each["resource"], each["release"], each["wait"]) for each in before}
     response["protection"] = protection
-    response["protection_changed"] = [
-        each["resource"]
-        for each in protection
-        if (each["resource"], each["release"], each["wait"]) not in same
-    ]
+    response["protection_changed"] = changed_protection(before, protection)
     if with_configuration:
         owned = split(state.configuration, kept)[1]
         owned = owned if is_trusted else hide_private_fields(owned)

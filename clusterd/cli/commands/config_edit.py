@@ -63,6 +63,9 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
     FILE may `include` other files and define `variables`, so that one configuration can
     serve several environments.
 
+    Warnings and the protection of resources are shown where they are new or have
+    changed. `config validate` and `status -o wide` show all.
+
     Examples:
       clusterctl config apply site.yaml --dry-run
       clusterctl config apply site.yaml --if-version 14 -m "CHG123"

@@ -553,7 +553,8 @@ def test_command_line_exports_and_adopts(api, ids, tmp_path):
         file.write_text(SETTINGS + run(f"lb export {name}").stdout)
         adopted = run(f"config apply {file} --yes --adopt {name}")
 
-    assert f"load balancers of the API are unchanged: {name}" in kept.stderr
+    assert kept.code == 0, kept.stderr
+    assert name not in kept.stdout + kept.stderr
     assert adopted.code == 0, adopted.stderr
     assert api.backend.replicated.api_balancers == ()
 

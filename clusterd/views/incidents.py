@@ -35,6 +35,8 @@ class _Incident:
     ends: float = 0.0
     transitions: set[str] = field(default_factory=set)
     lost: set[str] = field(default_factory=set)
+    nodes: set[str] = field(default_factory=set)
+    """The nodes that its causes are about."""
 
     def add(self, entry: HistoryDocument) -> None:
         """Append the next entry."""
@@ -44,6 +46,8 @@ class _Incident:
             self.transitions.add(entry["transition"])
         if entry["kind"] == "node-lost":
             self.lost.add(entry["node"])
+        if entry["node"] and _is_cause(entry):
+            self.nodes.add(entry["node"])
 
 
 def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
@@ -106,6 +110,10 @@ def _find_incident(
         or entry["at_wall"] - entry["duration"] - latest.ends > INCIDENT_GAP
     ):
         return None
+    if entry["kind"] == "joined":
+        return None
+    if entry["kind"] == "node-online":
+        return _arrival_incident(entry, found, latest)
     if not _is_cause(entry):
         return latest
     # Keep a multi-part request, or one fault with several victims, together.
@@ -115,11 +123,29 @@ def _find_incident(
     return latest
 
 
+def _arrival_incident(
+    entry: HistoryDocument, found: list[_Incident], latest: _Incident
+) -> _Incident | None:
+    """Return the incident of a node that comes online; never that of another node."""
+    for each in reversed(found):
+        is_recent = entry["at_wall"] - each.ends <= INCIDENT_GAP
+        if is_recent and entry["node"] in each.nodes:
+            return each
+    return None if latest.nodes else latest
+
+
+def _is_agent_attribute(entry: HistoryDocument) -> bool:
+    """Tell whether an agent has set an attribute, such as a promotion score."""
+    return entry["kind"] == "attribute" and bool(entry["resource"])
+
+
 def _is_cause(entry: HistoryDocument) -> bool:
     """Tell whether an entry is an initial event rather than a consequence.
 
     A failure within a transition is a consequence; a failed recurring monitor is not.
     """
+    if _is_agent_attribute(entry):
+        return False
     return entry["kind"] not in _CONSEQUENCES and not entry["transition"]
 
 
@@ -150,7 +176,7 @@ def _retry_summary(entries: list[HistoryDocument]) -> HistoryDocument:
     """Return the headline of an incident without a cause: its failures, if any."""
     failures = [each for each in entries if each["kind"] == "failed"]
     if not failures or not _is_unprompted(entries):
-        return entries[0]
+        return next((e for e in entries if not _is_agent_attribute(e)), entries[0])
     task = operation, name = _task(failures[0])
     results = [e for e in entries if e["kind"] != "decided" and _task(e) == task]
     attempts = [each for each in results if each["kind"] == "failed"]

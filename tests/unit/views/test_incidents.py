@@ -128,3 +128,33 @@ def test_start_of_another_instance_is_no_success_of_the_retry() -> None:
     (found,) = incidents([*_attempt(10, "web:0"), other])
 
     assert found["what"] == "start of web:0 failed on n1"
+
+
+def test_arrival_of_a_node_is_not_part_of_the_incident_of_another() -> None:
+    events = [
+        _entry(1, "joined", node="n2"),
+        _entry(1.1, "joined", node="n3"),
+        _entry(1.2, "node-online", node="n2"),
+        _entry(1.3, "node-online", node="n3"),
+        _entry(9, "node-lost", node="n1"),
+        _entry(9.5, "node-online", node="n4"),
+    ]
+
+    nodes = [[e["node"] for e in each["entries"]] for each in incidents(events)]
+
+    assert nodes == [["n2", "n2"], ["n3", "n3"], ["n1"], ["n4"]]
+
+
+def test_score_set_by_an_agent_is_no_headline_but_an_operators_attribute_is() -> None:
+    events = [
+        _entry(1, "node-online", node="n1"),
+        _entry(1.5, "attribute", node="n1", resource="db"),
+        _entry(9, "attribute", node="n1", resource="db"),
+        _entry(9.1, "decided", transition="2-1"),
+        _entry(20, "attribute", node="n1", author="alice"),
+        _entry(20.1, "decided", transition="2-2"),
+    ]
+
+    headlines = [each["what"] for each in incidents(events)]
+
+    assert headlines == ["node-online", "decided", "attribute"]

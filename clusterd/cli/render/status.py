@@ -158,6 +158,8 @@ def _activity(document: StatusDocument, calendar: Calendar) -> str:
         return ""  # Unknown without quorum.
     if document["activity"] == "recovering":
         return f"recovering{_running_operations(document)}"
+    if any(each.get("kind") == "replica-rejoin" for each in document["problems"]):
+        return ""  # A rejoin is not part of `activity`, because nothing waits for it.
     since = document["stable_since_wall"]
     if since is None:
         return "stable"

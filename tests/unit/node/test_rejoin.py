@@ -1,9 +1,12 @@
 """A clone's `rejoin-command` makes former primaries and diverged replicas follow."""
 
+import time
 from dataclasses import replace
 
 import pytest
 
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.executor.effects import KillAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.attribute import AttributeChange, AttributeKind
@@ -185,6 +188,13 @@ def test_long_repair_delays_nothing_and_survives_a_cleanup_and_a_daemon_restart(
     world.feed(N1, world.computers[N1].results[run.run])
     world.run(5.0)
     assert len(world.computers[N1].active) == 1
+
+
+def test_status_text_does_not_say_stable_during_a_repair():
+    lines = render_status(status(repairing()), StatusLayout(calendar=time.gmtime))
+
+    assert "is rejoining" in plain_text(lines)
+    assert "stable" not in plain_text(lines)
 
 
 def test_failover_cancels_a_repair_and_does_not_wait_for_it():

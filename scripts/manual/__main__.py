@@ -17,6 +17,7 @@ REDIRECT = """<!doctype html>
 <meta http-equiv="refresh" content="0; url=docs/index.html">
 """
 
+
 def main() -> int:
     """Build or check the site, and return the exit status."""
     parser = argparse.ArgumentParser(prog="scripts/site", description=__doc__)
@@ -36,6 +37,7 @@ def main() -> int:
         shutil.copytree(output, SITE)
     sys.stdout.write(f"{SITE / 'index.html'}\n")
     return 0
+
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -23,6 +23,7 @@ UNSEARCHED = ("clusterd", "scripts", "tests")
 TEST_FENCES = ("file", "fault")
 """Kinds of block that the tests know, and that are not languages."""
 
+
 def write_sources(root: Path, destination: Path) -> None:
     """Write the pages of `root`/docs, and all that they link to, to `destination`."""
     docs = root / "docs"
@@ -40,12 +41,14 @@ def write_sources(root: Path, destination: Path) -> None:
         pending |= linked - done
         page.write_text(_with_navigation(text, source, docs), encoding="utf-8")
 
+
 def _page_for(source: Path) -> Path:
     if source.is_dir():
         return source / "README.md"
     if source.suffix in (".md", *IMAGES):
         return source
     return source.with_name(f"{source.name}.md")
+
 
 def _markdown(source: Path, root: Path) -> str:
     """Return a page's text, a directory's listing, or another file as a code block."""
@@ -57,6 +60,7 @@ def _markdown(source: Path, root: Path) -> str:
     if source.suffix == ".md":
         return text
     return f"{title}````{LANGUAGES.get(source.suffix, 'text')}\n{text.rstrip()}\n````\n"
+
 
 def _convert(text: str, directory: Path) -> tuple[str, set[Path]]:
     """Return the text with its links and fences converted, and the linked paths."""
@@ -75,6 +79,7 @@ def _convert(text: str, directory: Path) -> tuple[str, set[Path]]:
 
     return FENCE_OR_LINK.sub(replace, text), linked
 
+
 def _code_block(fence: re.Match[str]) -> str:
     """Show the hosts or the file name after a fence's language as the block's title."""
     language, _, title = fence["info"].partition(" ")
@@ -89,6 +94,7 @@ def _code_block(fence: re.Match[str]) -> str:
         language = f"{{code-block}} {language}\n{indent}:caption: {title}\n"
     return f"{indent}{ticks}{language}\n{code}{indent}{ticks}"
 
+
 def _with_navigation(text: str, source: Path, docs: Path) -> str:
     """Add a page's `toctree`, or exempt it from having to be in one."""
     if source.suffix != ".md" or source.relative_to(docs.parent).parts[0] in UNSEARCHED:
@@ -102,6 +108,7 @@ def _with_navigation(text: str, source: Path, docs: Path) -> str:
             entries = [f"{name} <{page}>" for name, page in LIST_ENTRY.findall(section)]
             text += _toctree(f":caption: {section.splitlines()[0]}", entries)
     return text
+
 
 def _toctree(option: str, entries: list[str]) -> str:
     return "\n".join(["", "```{toctree}", ":hidden:", option, "", *entries, "```\n"])

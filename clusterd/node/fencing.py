@@ -43,6 +43,7 @@ REPROPOSE_INTERVAL = 1.0
 """Seconds before a command that is still needed is proposed again."""
 UNFENCE_RETRY_INTERVAL = 10.0
 """Seconds before a failed unfencing is retried."""
+_REJOINED = "the node has rejoined the cluster and no longer needs fencing"
 _MAX_NAMED_RESOURCES = 3
 """Resources listed by name in a fencing reason; the rest are counted."""
 
@@ -213,7 +214,13 @@ class FencingDriver:
                     wall=context.wall,
                 )
             return
+        is_new = fencing.number not in self._submitted
         self._submitted[fencing.number] = fencing
+        if is_new and self._has_returned(fencing, context):
+            # The fencer would call the agent at once, and could then not withdraw it.
+            self._ending.add(fencing.number)
+            yield _end(fencing, FencingState.WITHDRAWN, _REJOINED, context)
+            return
         request = Request(
             number=str(fencing.number),
             target=fencing.target,
@@ -224,6 +231,23 @@ class FencingDriver:
             delay=self._priority_delay(fencing.target, context.state),
         )
         yield from self._feed_fencer(inputs.Submit(request=request), context)
+
+    def _has_returned(self, fencing: Fencing, context: Context) -> bool:
+        """Return whether the target came back before this node began to fence it.
+
+        A former coordinator may have cut its access to storage. Such a fencing must
+        finish, or the node would not be unfenced.
+        """
+        target = fencing.target
+        return (
+            not self._is_racing
+            and not self.has_fabric_devices
+            and (
+                target == context.node
+                or context.membership.peers.get(target).ever_heard
+            )
+            and self._reason_to_withdraw(fencing, context) == _REJOINED
+        )
 
     def _power_on_nodes(self, context: Context) -> Iterator[FencingOutput]:
         """Submit the `on` of each reboot, once per term."""
@@ -266,35 +290,30 @@ class FencingDriver:
         self, fencing: Fencing, reason: str, context: Context
     ) -> Iterator[FencingOutput]:
         if self._may_propose("give-up", fencing.target, context.now):
-            yield EndFencing(
-                number=fencing.number,
-                target=fencing.target,
-                session=fencing.session,
-                state=FencingState.FAILED,
-                detail=reason,
-                wall=context.wall,
-            )
+            yield _end(fencing, FencingState.FAILED, reason, context)
 
     def _withdraw_if_unneeded(
         self, fencing: Fencing, context: Context
     ) -> Iterator[FencingOutput]:
         """Withdraw a fencing whose target has released everything or is back."""
+        if reason := self._reason_to_withdraw(fencing, context):
+            yield from self._feed_fencer(
+                inputs.Withdraw(target=fencing.target, why=reason), context
+            )
+
+    def _reason_to_withdraw(self, fencing: Fencing, context: Context) -> str:
         member = context.state.member(fencing.target)
         if (
             fencing.by_operator
             or not fencing.stops_resources
             or fencing.number in self._ending
         ):
-            return
+            return ""
         if member is None or member.state is MemberState.OFFLINE:
-            reason = "the node's resources are known to be stopped"
-        elif member.evicted_at < fencing.number and self._is_spared(member, context):
-            reason = "the node has rejoined the cluster and no longer needs fencing"
-        else:
-            return
-        yield from self._feed_fencer(
-            inputs.Withdraw(target=fencing.target, why=reason), context
-        )
+            return "the node's resources are known to be stopped"
+        if member.evicted_at < fencing.number and self._is_spared(member, context):
+            return _REJOINED
+        return ""
 
     def _fence_lost_nodes(
         self, context: Context, members: Iterable[Member]
@@ -511,6 +530,19 @@ def _is_only_voter(member: Member, context: Context) -> bool:
 
 def _loses_quorum(node: NodeName) -> str:
     return f"the cluster would lose quorum if {node} were fenced"
+
+
+def _end(
+    fencing: Fencing, state: FencingState, detail: str, context: Context
+) -> EndFencing:
+    return EndFencing(
+        number=fencing.number,
+        target=fencing.target,
+        session=fencing.session,
+        state=state,
+        detail=detail,
+        wall=context.wall,
+    )
 
 
 def _is_back(member: Member, context: Context) -> bool:

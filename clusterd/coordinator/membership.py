@@ -106,9 +106,6 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     if not _is_silent_for_majority(context, member, limit):
         return _check_stall(context, member)
     age = context.membership.silence(member.name, context.now)[context.node]
-    is_awaited = not context.membership.peers.get(member.name).ever_heard
-    if is_awaited and age <= context.timing.startup_grace:
-        return None
     reason = f"heartbeat timeout after {age:.1f} s of silence"
     if age <= limit:
         reason = f"heartbeat timeout of {limit:.1f} s on a majority of the voters"

@@ -81,6 +81,11 @@ class MembershipMachine(Renewals):
         self.newest_id = 0
         """The highest Raft ID seen in any message."""
 
+    @property
+    def has_heard_all(self) -> bool:
+        """Whether every other full member has sent this daemon a heartbeat."""
+        return all(self.peers.get(each).ever_heard for each in self._others)
+
     def raft_id(self, name: NodeName) -> int:
         """Return a member's Raft ID; 0 for a non-member."""
         member = self._members.get(name)

@@ -910,6 +910,11 @@ class NodeMachine:
         """Extend the lease from the acknowledgements; run operations waiting for it."""
         effects: list[Effect] = []
         effects.extend(verify_log(self._driver, self._membership, self.state))
+        # While a member is missing, the full timeout gives it time to start: an early
+        # leader would evict or fence it sooner, and place the resources without it.
+        is_waiting = self._driver.awaits_first_election and self.is_log_verified
+        if is_waiting and self._membership.has_heard_all:
+            self._driver.schedule_first_election()
         effects.extend(
             self._host.renew_lease(self._driver.voters, alone=self._pair.renews_alone)
         )

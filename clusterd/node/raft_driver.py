@@ -219,6 +219,8 @@ class RaftDriver:
         # A single-node cluster has no peer to check with.
         self.is_log_verified = self.member_ids == {settings.raft_id}
         """Whether the log is known not to be rolled back (`rollback_check`)."""
+        self.awaits_first_election = not self._is_new
+        """Whether `schedule_first_election` is still to be called."""
 
     @property
     def has_peers(self) -> bool:
@@ -346,6 +348,7 @@ class RaftDriver:
         The voters take turns, so that their votes do not split. A sole voter keeps the
         full timeout, in which it may hear that its log is outdated.
         """
+        self.awaits_first_election = False
         own, voters = self._settings.raft_id, sorted(self._raft.conf_state.voters)
         if own in voters and len(voters) > 1:
             self._raft.campaign_within(1 + TICKS_PER_TURN * voters.index(own))

@@ -47,8 +47,6 @@ def verify_log(
             return [_rollback_stop(driver.saved, remembered, peer)]
         confirmed.append(membership.raft_id(peer))
     driver.is_log_verified = has_majority(driver.voters, confirmed)
-    if driver.is_log_verified:
-        driver.schedule_first_election()
     return []
 
 

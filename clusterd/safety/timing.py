@@ -53,14 +53,6 @@ class Timing:
         return self.loss if self.name == REMOTE.name else self.lease
 
     @property
-    def startup_grace(self) -> float:
-        """How long a new daemon with a majority waits for a member's first heartbeat.
-
-        It is the longest election timeout: an early first election evicts no sooner.
-        """
-        return 2 * self.loss
-
-    @property
     def longest_gap(self) -> float:
         """The longest network gap that interrupts nothing beyond its own length.
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.model.membership import MemberState
+from clusterd.node.inputs import RaftReceived
 from clusterd.safety.timing import FAST
 from tests.unit.node.harness import N1, N2, N3, three, three_with_vip
 
@@ -19,8 +19,8 @@ def leader_of(world, node):
     return world.machine(node).facts(world.now).leader
 
 
-@pytest.mark.parametrize("nodes", [(N1, N2, N3), (N3, N2, N1), (N2, N3)])
-def test_majority_has_a_leader_before_the_shortest_election_timeout(nodes):
+@pytest.mark.parametrize("nodes", [(N1, N2, N3), (N3, N2, N1)])
+def test_all_voters_have_a_leader_before_the_shortest_election_timeout(nodes):
     world = three()
     began = restart_only(world, *nodes)
 
@@ -34,7 +34,9 @@ def test_restarted_follower_that_hears_no_leader_does_not_depose_it(node):
     world = three_with_vip()
     before = world.leader(), world.machine(N1).facts(world.now).term, world.holders()
     assert before[0] == N1
-    world.passes = lambda sender, receiver, _: (sender, receiver) != (N1, node)
+    world.passes = lambda sender, receiver, event: (
+        (sender, receiver, type(event)) != (N1, node, RaftReceived)
+    )
 
     world.kill(node)
     world.start(node)
@@ -44,12 +46,10 @@ def test_restarted_follower_that_hears_no_leader_does_not_depose_it(node):
     assert (world.leader(), term, world.holders()) == before
 
 
-def test_late_voter_is_evicted_only_after_the_longest_election_timeout():
+def test_missing_voter_gets_the_full_election_timeout_to_start():
     world = three()
     began = restart_only(world, N1, N2)
 
-    evicted = world.until(
-        lambda: world.state(N1).member(N3).state is not MemberState.ONLINE
-    )
+    elected = world.until(lambda: leader_of(world, N2) is not None)
 
-    assert 2 * FAST.loss < evicted - began < 2 * FAST.loss + 3 * FAST.heartbeat
+    assert elected - began >= 0.9 * FAST.loss  # The first of ten ticks is immediate.

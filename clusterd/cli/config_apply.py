@@ -14,6 +14,12 @@ from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.known_warnings import new_warnings
 from clusterd.cli.layout import count_noun, plain_text
+from clusterd.cli.options import (
+    change_options,
+    combine,
+    message_option,
+    session_options,
+)
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
@@ -31,6 +37,26 @@ from clusterd.views.protection_text import changed_protection, may_run_twice
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
+
+
+class ConfigEditOptions(ChangeOptions):
+    """The options added by `config_command`, as click passes them."""
+
+    message: str
+    if_version: int | None
+
+
+config_command = combine(
+    message_option,
+    change_options,
+    click.option(
+        "--if-version", type=int, metavar="N",
+        help="Configuration version that you prepared this change against; exit 6 if"
+        " it conflicts with a change made since.",
+    ),
+    session_options(),
+)  # fmt: skip
+"""Adds the options of a command that edits the configuration, and passes a Session."""
 
 
 class ApplyAnswer(ComparisonDocument):

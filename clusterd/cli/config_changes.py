@@ -11,8 +11,8 @@ from clusterd.api.client import ApiError
 from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.assignments import parse_assignments
-from clusterd.cli.changes import ChangeOptions
 from clusterd.cli.config_apply import (
+    ConfigEditOptions,
     PreviewCheck,
     add_preview,
     apply_text,
@@ -21,12 +21,6 @@ from clusterd.cli.config_apply import (
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft, save_draft
 from clusterd.cli.errors import api_error
-from clusterd.cli.options import (
-    change_options,
-    combine,
-    message_option,
-    session_options,
-)
 from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, apply_edits, field_edits
@@ -40,31 +34,11 @@ from clusterd.config.emitter import Block
 from clusterd.config.schema import SHAPES
 
 
-class ConfigEditOptions(ChangeOptions):
-    """The options added by `config_command`, as click passes them."""
-
-    message: str
-    if_version: int | None
-
-
 class UpdateOptions(ConfigEditOptions):
     """The arguments and options of `update` for a group, clone or bundle."""
 
     fields: tuple[str, ...]
     meta: tuple[str, ...]
-
-
-config_command = combine(
-    message_option,
-    change_options,
-    click.option(
-        "--if-version", type=int, metavar="N",
-        help="Configuration version that you prepared this change against; exit 6 if"
-        " it conflicts with a change made since.",
-    ),
-    session_options(),
-)  # fmt: skip
-"""Adds the options of a command that edits the configuration, and passes a Session."""
 
 
 def edit_config(

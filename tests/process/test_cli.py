@@ -466,6 +466,16 @@ def test_common_command_imports_no_heavy_modules(command: str) -> None:
     assert heavy & {each.partition(".")[0] for each in loaded} == set()
 
 
+def test_applying_a_file_does_not_load_the_configuration_model() -> None:
+    probe = (
+        "import sys, clusterd.cli.commands.config_apply;"
+        "import clusterd.config.includes.expansion;"
+        "assert 'clusterd.model.resource' not in sys.modules"
+    )
+
+    subprocess.run([sys.executable, "-c", probe], timeout=SECONDS, check=True)
+
+
 def test_cluster_init_token_and_join(tmp_path: Path) -> None:
     fresh = FakeBackend()
     with ApiServerThread(fresh, str(tmp_path / "a.sock")).serving() as server:

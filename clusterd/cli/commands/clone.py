@@ -8,13 +8,8 @@ import click
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    UpdateOptions,
-    config_command,
-    edit_config,
-    update_object,
-)
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import UpdateOptions, edit_config, update_object
 from clusterd.cli.config_listing import list_command
 from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session

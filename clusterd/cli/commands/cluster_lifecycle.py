@@ -10,7 +10,8 @@ from clusterd.api.responses import (
     RecoveryDocument,
 )
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session

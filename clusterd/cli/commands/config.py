@@ -44,7 +44,8 @@ def config() -> None:
     """
 
 
-config.add_lazy_commands("config_edit", "apply", "edit", "rollback")
+config.add_lazy_commands("config_apply", "apply")
+config.add_lazy_commands("config_edit", "edit", "rollback")
 config.add_lazy_commands("config_draft", "draft")
 config.add_lazy_commands("config_import", **{"import": "import_"})
 config.add_lazy_commands("config_edit", "unset", "export", set="set_value")

@@ -7,12 +7,8 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli import drafts
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_command,
-    diff_config,
-    submit_config,
-)
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import diff_config, submit_config
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.drafts import Draft, active_draft, load_draft

@@ -1,4 +1,4 @@
-"""`clusterctl config apply`, `edit`, `rollback`, `set`, `unset` and `export`."""
+"""`clusterctl config edit`, `rollback`, `set`, `unset` and `export`."""
 
 import json
 from collections.abc import Iterator
@@ -8,19 +8,16 @@ from typing import Unpack
 import click
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import Exit, Json
+from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_apply import apply_text
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
 from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_command,
     edit_config,
     submit_config,
     translate_edit_errors,
     update_draft,
 )
 from clusterd.cli.config_export import canonical_text, export_commands
-from clusterd.cli.config_files import FileOptions, file_options, read_config_file
 from clusterd.cli.config_listing import node_to_json, working_text
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
@@ -41,45 +38,6 @@ resources:
   #   agent: clusterd:VIP
   #   params: {ip: 203.0.113.10, prefix: 24}
 """
-
-
-class ApplyOptions(FileOptions, ConfigEditOptions):
-    """The options of `apply`."""
-
-    adopt: tuple[str, ...]
-
-
-@click.command(cls=Command)
-@file_options
-@click.option(
-    "--adopt", metavar="NAME", multiple=True,
-    help="Take over this load balancer from the Octavia API; FILE must declare it. See"
-    " `lb export`. Repeatable.",
-)  # fmt: skip
-@config_command
-def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
-    """Replace the configuration with FILE.
-
-    FILE may `include` other files and define `variables`, so that one configuration can
-    serve several environments.
-
-    Warnings and the protection of resources are shown where they are new or have
-    changed. `config validate` and `status -o wide` show all.
-
-    Examples:
-      clusterctl config apply site.yaml --dry-run
-      clusterctl config apply site.yaml --if-version 14 -m "CHG123"
-      clusterctl config apply site.yaml --var vip=203.0.113.10
-    """
-    file = read_config_file(options)
-    args: dict[str, Json] = {
-        **file.request,
-        "if_version": options["if_version"],
-        "message": options["message"],
-    }
-    if options["adopt"]:
-        args["adopt"] = [*options["adopt"]]
-    return apply_text(session, args, options, file=file)
 
 
 @click.command(cls=Command)

@@ -9,9 +9,8 @@ import click
 from clusterd.api.protocol import Json
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command, Group
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
 from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_command,
     declare_nodes,
     edit_config,
     translate_edit_errors,

@@ -6,12 +6,8 @@ from typing import TypedDict, Unpack
 import click
 
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import (
-    ConfigEditOptions,
-    config_command,
-    declare_nodes,
-    edit_config,
-)
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import declare_nodes, edit_config
 from clusterd.cli.config_listing import working_text
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (

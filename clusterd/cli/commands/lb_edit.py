@@ -8,7 +8,8 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command, Group
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.load_balancer_completion import (
     complete_listeners,

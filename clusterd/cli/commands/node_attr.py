@@ -10,7 +10,8 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Command, Group
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.errors import api_error
 from clusterd.cli.layout import Cell, Span, Style
 from clusterd.cli.options import (

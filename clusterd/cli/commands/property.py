@@ -10,7 +10,8 @@ from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.config_listing import working_text
 from clusterd.cli.errors import api_error
 from clusterd.cli.options import FORMATS, completer, session_options

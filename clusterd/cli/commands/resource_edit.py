@@ -7,7 +7,8 @@ import click
 
 from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import complete_agents, complete_resources
 from clusterd.cli.session import Session

@@ -7,7 +7,8 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import complete_resources
 from clusterd.cli.preview_documents import ComparisonDocument

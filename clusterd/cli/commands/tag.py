@@ -6,7 +6,8 @@ from typing import Unpack
 import click
 
 from clusterd.cli.click_types import Group
-from clusterd.cli.config_changes import ConfigEditOptions, config_command, edit_config
+from clusterd.cli.config_apply import ConfigEditOptions, config_command
+from clusterd.cli.config_changes import edit_config
 from clusterd.cli.config_listing import list_command, listed_names
 from clusterd.cli.options import complete_resources
 from clusterd.cli.session import Session

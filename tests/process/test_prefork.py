@@ -2,12 +2,15 @@
 
 import json
 import os
+import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from clusterd.daemon.engine.base import GUARD_START_WAIT
 from clusterd.host import procfs
 from clusterd.host.prefork import WAITING_NAME
 from tests.process.local_daemon import ROOT, machines
@@ -101,15 +104,31 @@ def children(daemon):
     return {int(e): procfs.read(int(e), "cmdline").decode() for e in listed}
 
 
+def bootstrap_with_slow_guard(node, guard, runner):
+    """Check that no heartbeat can precede the guard's report of its packet filter."""
+    os.kill(guard, signal.SIGSTOP)
+    with ThreadPoolExecutor() as pool:
+        done = pool.submit(node.bootstrap)
+        try:
+            node.wait("the runner", lambda: runner in node.processes("clusterd.runner"))
+            started = node.directory / "run/runner.d"
+            node.wait("its directory", started.exists)
+        finally:
+            os.kill(guard, signal.SIGCONT)
+        done.result()
+    waited = (started / "lock").stat().st_mtime - (node.data / "tools").stat().st_mtime
+    assert waited > 0.9 * GUARD_START_WAIT
+
+
 def test_daemon_uses_its_forks_and_a_witness_ends_them():
     with machines("n1", "w") as (node, witness):
         forks = children(node)
         assert [each.split("\0")[0] for each in forks.values()] == [WAITING_NAME] * 3
-        node.bootstrap()
+        guard, runner, _ = forks
+        bootstrap_with_slow_guard(node, guard, runner)
 
         for pid, name in zip(forks, ("guard", "runner", "planner"), strict=True):
             node.wait(name, lambda p=pid, n=name: p in node.processes(f"clusterd.{n}"))
-        guard, runner, _ = forks
         assert os.sched_getscheduler(runner) == os.SCHED_OTHER
         assert os.sched_getparam(guard) == os.sched_getparam(node._process.pid)
         assert b"grpc" not in Path(f"/proc/{runner}/maps").read_bytes()

@@ -6,6 +6,7 @@ import os
 import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Generic, TypeAlias, TypeVar, assert_never, cast
 
 from clusterd import __version__
@@ -59,6 +60,9 @@ from clusterd.state.usage import Usage
 
 M_co = TypeVar("M_co", bound=Machine, covariant=True)
 
+GUARD_START_WAIT = 2.0
+"""Seconds after which a node starts although its guard has not answered."""
+
 
 class BaseEngine(ABC, Generic[M_co]):
     """Runs a node's I/O-free logic with the helper processes that run its resources.
@@ -95,6 +99,7 @@ class BaseEngine(ABC, Generic[M_co]):
         )
         write_tool_directory(paths.tools, paths.api_socket)
         self._runner = RunnerClient(runner_settings, self._on_runner, log)
+        self._guard_answered = asyncio.Event()
         self._wants_watchdog = paths.watchdog is not None
         self._guard = GuardClient(
             paths.guard,
@@ -189,6 +194,18 @@ class BaseEngine(ABC, Generic[M_co]):
         self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()
+
+    async def _start_helpers(self) -> None:
+        """Start the guard and, once that has answered, the first runner of this boot.
+
+        Heartbeats begin when the runner answers. A node that is admitted before they
+        report the guard's packet filter fails over more slowly for its whole session.
+        """
+        self._guard.start()
+        if not self._paths.runner.exists():  # Otherwise a lease may be running out.
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._guard_answered.wait(), GUARD_START_WAIT)
+        self._runner.start()
 
     async def _close_helpers(self) -> None:
         await self._runner.close()
@@ -368,6 +385,7 @@ class BaseEngine(ABC, Generic[M_co]):
             can_freeze=self._guard.can_freeze,
         )
         self.runtime.feed(guard)
+        self._guard_answered.set()
 
     def _on_released(self, at: float, session: int, asked: float) -> None:
         self.runtime.feed(GuardReleased(at=at, session=session, asked=asked))

@@ -148,8 +148,7 @@ class Engine(BaseEngine[NodeMachine]):
         A witness runs no resources, so it starts no runner, guard or planner.
         """
         if not self.identity.is_witness:
-            self._runner.start()
-            self._guard.start()
+            await self._start_helpers()
             await self.planner.start()
         await self.network.start()
         self.runtime.start()

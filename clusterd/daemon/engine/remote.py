@@ -71,10 +71,9 @@ class RemoteEngine(BaseEngine[RemoteMachine]):
             self._download,
         )
 
-    def start(self) -> None:
+    async def start(self) -> None:
         """Start the helper processes and the machine, which dials the voters."""
-        self._runner.start()
-        self._guard.start()
+        await self._start_helpers()
         self.runtime.start()
         self.files.start()
         self.secrets.start()

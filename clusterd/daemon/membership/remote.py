@@ -40,7 +40,7 @@ class RemoteMembership(Membership[RemoteEngine]):
 
     async def start_engine(self) -> None:
         """Start the engine, which dials the voters."""
-        self.engine.start()
+        await self.engine.start()
 
     async def start_services(self) -> None:
         """Start the background tasks; a remote member does not listen."""

@@ -356,7 +356,7 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield (
                 "warning",
                 text,
-                f"on {node}: upgrade, then systemctl reload clusterd",
+                f"install it on {node}, then run clusterctl cluster upgrade apply",
             )
     if state.members and state.format < FORMAT and len({*versions.values()}) == 1:
         text = "the clusterd upgrade is not finalized: nodes can still be downgraded"

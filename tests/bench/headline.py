@@ -1,4 +1,4 @@
-"""Take the README's measurements, beside keepalived and the latest release.
+"""Run the main speed benchmarks, beside keepalived and the latest release.
 
 Each benchmark runs with this checkout, and then with the release where it supports it.
 """

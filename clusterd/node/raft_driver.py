@@ -343,7 +343,7 @@ class RaftDriver:
             self._raft.campaign()
 
     def schedule_first_election(self) -> None:
-        """Campaign soon after the start; pre-vote protects a leader that exists.
+        """Campaign soon after the start; pre-vote protects a leader with a majority.
 
         The voters take turns, so that their votes do not split. A sole voter keeps the
         full timeout, in which it may hear that its log is outdated.

@@ -334,7 +334,10 @@ def test_fencing_is_withdrawn_when_the_node_returns_during_backoff() -> None:
     )
 
 
-def test_node_that_returns_while_fencing_is_uncommitted_is_not_fenced() -> None:
+@pytest.mark.parametrize("has_new_term", [False, True])
+def test_node_that_returns_while_fencing_is_uncommitted_is_not_fenced(
+    has_new_term,
+) -> None:
     world = _site(Release.FENCE)
     (holder,), leader = world.holders(), world.leader()
     followers = [each for name, each in world.computers.items() if name != leader]
@@ -359,6 +362,9 @@ def test_node_that_returns_while_fencing_is_uncommitted_is_not_fenced() -> None:
         each.is_disk_stuck = False
         world.kill(each.settings.name)
         world.start(each.settings.name)
+    if has_new_term:
+        world.kill(leader)
+        world.start(leader)
     world.run(30.0)
 
     assert len(_acting(world)) == called

@@ -12,6 +12,7 @@ import yaml
 
 from clusterd.host.realtime import PRIORITY
 from clusterd.state.documents import NodeDocument, StatusDocument
+from scripts.lab.cluster import BIN
 from scripts.lab.host import LabError
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import (
@@ -166,7 +167,7 @@ def fleet_lab(voters: int, timing: str) -> Iterator[FleetLab]:
     screen = Screen((), on_stderr=True)
     # On a machine of its own, a daemon would not start behind running ones.
     first = ("chrt", "--rr", str(PRIORITY + 1))
-    prefix = (*first, sys.executable, "-P", timed_daemon.__file__)
+    prefix = (*first, str(BIN / "python"), "-P", timed_daemon.__file__)
     with bootstrapped_cluster(
         screen, keep=False, timing=timing, prefix=prefix, nodes=voters
     ) as cluster:

@@ -33,8 +33,8 @@ def test_backup_is_advised_until_one_has_the_current_configuration(server, tmp_p
     )
 
     assert [each.code for each in results] == [0] * 5
-    none, current, outdated = (each.stdout for each in results[::2])
+    none, current, outdated = (" ".join(e.stdout.split()) for e in results[::2])
     assert "none in the recent history" in none
     assert "with the current configuration" in current
     assert "has changed since" in outdated
-    assert outdated.endswith(": ready\n")
+    assert outdated.endswith(": ready")

@@ -25,9 +25,15 @@ class _ServerWithRole(LocalServer):
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
         return replace(super()._caller(writer), role=self.role())
 
+    async def _handle_request(self, *arguments):
+        """Respond after the backend has settled, or that would race with the test."""
+        response = await super()._handle_request(*arguments)
+        await asyncio.sleep(0)
+        return response
+
 
 class ApiServerThread:
-    """Serves `backend` at `path`. Access the backend through `on_loop`."""
+    """Serves `backend` at `path`. During a request, access it through `on_loop`."""
 
     def __init__(self, backend: FakeBackend, path: str) -> None:
         self.backend = backend

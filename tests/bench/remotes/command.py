@@ -13,14 +13,20 @@ from itertools import pairwise
 from statistics import median
 
 from clusterd.safety.timing import PROFILES, REMOTE
-from scripts.lab.cluster import ROOT
+from scripts.lab.cluster import BIN, ROOT
 from scripts.lab.demo.faults import BY_NAME
 from scripts.lab.demo.trial import run_trial
 from scripts.lab.host import Host, LabError
 from scripts.lab.testbed import wall_now
 from tests.bench.idle import OWN_PARTS, observe
 from tests.bench.remotes import generator
-from tests.bench.remotes.fleet_lab import TIMEOUT, FleetLab, fleet_lab, say
+from tests.bench.remotes.fleet_lab import (
+    TIMEOUT,
+    FleetLab,
+    fleet_lab,
+    say,
+    timed_prefix,
+)
 
 POWER_CUTS = ("power-cut-vip", "power-cut-coordinator")
 VANISHING_SHARE = 10
@@ -57,6 +63,12 @@ def main(arguments: list[str]) -> None:
     generated = parts.add_parser("generated", help="Use the load generator.")
     generated.add_argument("--sizes", type=int, nargs="+", default=[250, 500, 1000])
     generated.add_argument("-n", type=int, default=3, help="power cuts of each kind")
+    restart = parts.add_parser(
+        "restart",
+        help="Restart all voters, with the build in $CLUSTERD_LAB_BIN and this one.",
+    )
+    restart.add_argument("--size", type=int, default=650)
+    restart.add_argument("-n", type=int, default=3, help="restarts with each build")
     real = parts.add_parser("real", help="Run real remote daemons.")
     real.add_argument(
         "--count", type=int, default=50, choices=range(1, 91), metavar="N"
@@ -65,6 +77,8 @@ def main(arguments: list[str]) -> None:
     with fleet_lab(options.voters, options.timing) as fleet:
         if options.part == "real":
             _real(fleet, options.count)
+        elif options.part == "restart":
+            _compare_restarts(fleet, options.size, options.n)
         else:
             repeats = options.n if options.voters > 1 else 0
             _generated(fleet, sorted(set(options.sizes)), repeats)
@@ -104,7 +118,7 @@ def _generate(fleet: FleetLab, host: Host, numbers: range) -> None:
     for start in range(0, len(numbers), MEMBERS_PER_PROCESS):
         some = numbers[start : start + MEMBERS_PER_PROCESS]
         arguments = (fleet.token(len(some)), str(some[0]), str(len(some)))
-        command = [sys.executable, "-P", "-c", _RUN_GENERATOR, *arguments]
+        command = [str(BIN / "python"), "-P", "-c", _RUN_GENERATOR, *arguments]
         host.spawn(command, fleet.testbed.cluster.log_of(host))
 
 
@@ -136,6 +150,17 @@ def _power_cuts(
             f" lost; {fleet.worst_stall(began)}"
         )
     return medians
+
+
+def _compare_restarts(fleet: FleetLab, size: int, repeats: int) -> None:
+    fleet.testbed.stop()
+    fleet.add_clones()
+    _generate(fleet, fleet.testbed.lab.add_host("g1"), range(size))
+    for python in (str(BIN / "python"), sys.executable) * repeats:
+        fleet.wait_for_instances(size)
+        say(f"{size} remote members, voters on {python}")
+        fleet.testbed.cluster.prefix = timed_prefix(python)
+        _restart_voters(fleet, set())
 
 
 def _restart_voters(fleet: FleetLab, gone: set[str]) -> None:

@@ -161,13 +161,17 @@ class FleetLab:
         )
 
 
+def timed_prefix(python: str) -> tuple[str, ...]:
+    """Return the command prefix of a voter with the build that `python` imports."""
+    # On a machine of its own, a daemon would not start behind running ones.
+    return "chrt", "--rr", str(PRIORITY + 1), python, "-P", timed_daemon.__file__
+
+
 @contextlib.contextmanager
 def fleet_lab(voters: int, timing: str) -> Iterator[FleetLab]:
     """Yield the lab with timed event loops on its voters."""
     screen = Screen((), on_stderr=True)
-    # On a machine of its own, a daemon would not start behind running ones.
-    first = ("chrt", "--rr", str(PRIORITY + 1))
-    prefix = (*first, str(BIN / "python"), "-P", timed_daemon.__file__)
+    prefix = timed_prefix(str(BIN / "python"))
     with bootstrapped_cluster(
         screen, keep=False, timing=timing, prefix=prefix, nodes=voters
     ) as cluster:

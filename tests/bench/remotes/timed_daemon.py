@@ -5,6 +5,7 @@ Usage: `python timed_daemon.py PATH/clusterd OPTIONS`. An iteration lasts from o
 the time in which other processes had the cores.
 """
 
+import os
 import runpy
 import selectors
 import sys
@@ -33,7 +34,13 @@ class TimedSelector(selectors.EpollSelector):
         return events
 
 
+def _stop_timing() -> None:
+    """Leave out the forked helpers, which share the log but send no heartbeats."""
+    selectors.DefaultSelector = selectors.EpollSelector
+
+
 if __name__ == "__main__":
     selectors.DefaultSelector = TimedSelector  # type: ignore[misc, assignment]
+    os.register_at_fork(after_in_child=_stop_timing)
     sys.argv = sys.argv[1:]
     runpy.run_path(sys.argv[0], run_name="__main__")

@@ -162,7 +162,7 @@ def _advice(state: UpgradeDocument) -> str:
 @dry_run_option
 @yes_option
 @request_id_option
-@wait_option("Time that the cluster has to recover after each step, instead of 1min.")
+@wait_option("Give the cluster more than 1min to recover after each step.")
 @refused_option("--no-wait", "each step must be awaited", is_flag=True)
 @session_options()
 def apply(

@@ -23,6 +23,7 @@ from tests.bench import (
     recovery,
     remote_planning,
     status,
+    upgrade,
 )
 from tests.bench.idle import OWN_PARTS, Idle, observe
 from tests.bench.load_balancer import command as load_balancer
@@ -55,6 +56,7 @@ WITH_OPTIONS = {
     "packaged": packaged,
     "policy": policy,
     "remotes": remotes,
+    "upgrade": upgrade,
 }
 SECONDS = 20.0
 CALLS = 20

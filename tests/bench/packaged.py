@@ -23,9 +23,14 @@ from scripts.lab.waiting import wait_until
 from tests.bench.idle import OWN_PARTS, SECONDS, observe, processes
 from tests.compat.release import LATEST, released_package
 from tests.lab.debian import clusterd_package
-from tests.lab.howto.debian_cluster import Entry, SwitchTraffic, debian_hosts
+from tests.lab.howto.debian_cluster import (
+    INSTALL,
+    Entry,
+    SwitchTraffic,
+    debian_hosts,
+    use_package,
+)
 
-INSTALL = "dpkg --install --no-triggers --force-unsafe-io /lab/clusterd.deb\n"
 PRETEND_UNLIMITED = """\
 cd /usr/lib/clusterd/lib/python3*/site-packages/clusterd/host
 echo '_lift_memlock_limit = lambda: True' >>realtime.py
@@ -48,7 +53,7 @@ def main(arguments):
         }
         for _ in range(options.n):
             for name, (package, install) in packages.items():
-                with _cluster(package, install) as rack:
+                with packaged_cluster(package, install) as rack:
                     for row, value in _measure(rack, options.starts):
                         rows[row][name].append(value)
     lines = [("", *packages, "Ratio"), ("---",) * 4]
@@ -69,12 +74,12 @@ def _release_installation():
 
 
 @contextlib.contextmanager
-def _cluster(package, install):
+def packaged_cluster(package, install=INSTALL):
+    """Yield the rack of an empty cluster with default settings."""
+
     def prepare(rack):
-        shutil.rmtree(rack.shared / "image")  # It has this checkout's units.
+        use_package(rack, package, install)
         shutil.copytree(ROOT / "examples/api", rack.shared / "image/srv/api")
-        shutil.copy(package, rack.shared / "clusterd.deb")
-        (rack.shared / "install").write_text(install)
 
     with (
         tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as directory,

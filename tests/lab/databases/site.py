@@ -15,7 +15,7 @@ from scripts.lab.host import LabError
 from scripts.lab.rack import call
 from scripts.lab.topology import VIP
 from scripts.lab.waiting import wait_until
-from tests.lab.howto.debian_cluster import debian_hosts
+from tests.lab.howto.debian_cluster import debian_hosts, use_package
 from tests.lab.howto.page import TIMEOUT, shell
 
 WRITER = Path(__file__).with_name("writer.py")
@@ -199,20 +199,22 @@ class Site:
 
 
 @contextlib.contextmanager
-def empty_site(directory, kind, manager):
-    """Boot the hosts; nothing is set up yet."""
+def empty_site(directory, kind, manager, package=None):
+    """Boot the hosts with this checkout or a `package`; nothing is set up yet."""
     packages = [*kind.packages, *manager.packages]
     is_postgresql = kind.protocol == "postgresql"
 
-    def add_disks(rack):
-        """Give PostgreSQL a file system of its own, which a fault can fill."""
+    def prepare(rack):
+        if package is not None:
+            use_package(rack, package)
+        # PostgreSQL gets a file system of its own, which a fault can fill.
         for host in rack.hosts if is_postgresql else ():
             (disk := rack.shared / "pg" / host.name).mkdir(parents=True)
             call(
                 *rack.on_switch, "mount", "-t", "tmpfs", "-o", "size=1500m", "pg", disk
             )
 
-    with debian_hosts(directory, packages, prepare=add_disks) as hosts:
+    with debian_hosts(directory, packages, prepare=prepare) as hosts:
         if is_postgresql:
             hosts.on_all(_OWN_DISK)
         names = "".join(f"{each.address} {each.name}\n" for each in hosts.rack.hosts)
@@ -222,10 +224,10 @@ def empty_site(directory, kind, manager):
 
 
 @contextlib.contextmanager
-def running_site(directory, kind, manager):
+def running_site(directory, kind, manager, package=None):
     """Provide a database that replicates, and to which the client writes."""
     kind = manager.adapt(kind)
-    with empty_site(directory, kind, manager) as site:
+    with empty_site(directory, kind, manager, package) as site:
         for names, script in kind.setup:
             site.hosts.on_all(script, names)
         manager.start(site.hosts, kind.configuration)

@@ -23,6 +23,7 @@ from tests.lab.howto.page import TIMEOUT, shell
 WATCH_SECONDS = 5.0
 """Longer than a lease, so that an address that is not renewed is missed."""
 COROSYNC_UP = "until crm_mon -1 | grep -q 'Online: . n1 n2 n3 '; do sleep 1; done"
+INSTALL = "dpkg --install --no-triggers --force-unsafe-io /lab/clusterd.deb\n"
 _COROSYNC = """\
 totem {{
   version: 2
@@ -36,6 +37,11 @@ quorum {{
   provider: corosync_votequorum
 }}
 """
+_AS_ON_DEBIAN = """\
+rm -f /usr/sbin/policy-rc.d
+echo 'APT::Install-Recommends 0;' >/etc/apt/apt.conf.d/lab
+"""
+"""On a Debian host, unlike in a container image, packages start services."""
 _COROSYNC_NODE = (
     "  node {{\n    ring0_addr: {0}\n    name: {1}\n    nodeid: {2}\n  }}\n"
 )
@@ -169,6 +175,20 @@ def debian_cluster(directory, packages=(), count=3):
         yield DebianCluster(rack, traffic, holders)
 
 
+def use_package(rack, package, install=INSTALL):
+    """Have the hosts install a package at their first boot, instead of the checkout."""
+    shutil.rmtree(rack.shared / "image/etc/systemd")
+    shutil.copy(package, rack.shared / "clusterd.deb")
+    (rack.shared / "install").write_text(install + _AS_ON_DEBIAN)
+
+
+def upgrade(rack, package):
+    """Follow the first two steps of the upgrade guide."""
+    shutil.copy(package, rack.shared / "next.deb")
+    DebianHosts(rack).on_all("apt-get install --yes --allow-downgrades /lab/next.deb")
+    shell(rack.hosts[0], "clusterctl cluster upgrade apply")
+
+
 def corosync_setup(hosts):
     """Return the script that makes a host a node of an empty Pacemaker cluster."""
     nodes = "".join(
@@ -198,8 +218,5 @@ def _write_image(shared, packages):
         call("apt-get", "install", *options, *cache, *packages, timeout=TIMEOUT)
     (shared / "install").write_text(
         f"ln -sf {sys.prefix}/bin/clusterd {sys.prefix}/bin/clusterctl /usr/bin/\n"
-        "systemctl --root=/ enable clusterd clusterd-drain\n"
-        # As on a Debian host, unlike in a container image, packages start services.
-        "rm -f /usr/sbin/policy-rc.d\n"
-        "echo 'APT::Install-Recommends 0;' >/etc/apt/apt.conf.d/lab\n"
+        f"systemctl --root=/ enable clusterd clusterd-drain\n{_AS_ON_DEBIAN}"
     )

@@ -14,6 +14,7 @@ from clusterd.cli.errors import api_error
 from clusterd.cli.reloading import POLL_INTERVAL, fetch_builds
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import wait_settled
+from clusterd.safety.timing import parse_timing
 from clusterd.state.builds import BuildsDocument, stale_processes
 from clusterd.state.documents import StatusDocument
 from clusterd.state.name_lists import abbreviate
@@ -32,6 +33,16 @@ class Step(NamedTuple):
 
     def __str__(self) -> str:
         return f"{abbreviate(self.nodes)}: {', '.join(self.processes)}"
+
+
+def warn_of_short_lease(session: Session, status: StatusDocument) -> None:
+    """Warn if the pause in a reloaded daemon's heartbeats can cause a failover."""
+    if status["timing"] and parse_timing(status["timing"]).is_strict:
+        session.inform(
+            f"warning: with the timing `{status['timing']}`, a reload can outlast the"
+            " lease and cause a failover; first run: clusterctl cluster timing default"
+            " --wait"
+        )
 
 
 def plan_steps(

@@ -34,6 +34,7 @@ from clusterd.cli.rolling_upgrade import (
     pass_gate,
     plan_steps,
     require_ready,
+    warn_of_short_lease,
 )
 from clusterd.cli.session import HEALTH_TIMEOUT, Session
 from clusterd.cli.waiting import wait_for_effects, wait_settled
@@ -187,6 +188,8 @@ def apply(
     require_ready(builds, before, checks_health=not options["override"])
     steps = plan_steps(builds, before, options["batch"])
     plan = "\n".join(f"reload {each}" for each in steps)
+    if steps:
+        warn_of_short_lease(session, before)
     if options["dry_run"] and steps:
         first = steps[0]
         check_change(

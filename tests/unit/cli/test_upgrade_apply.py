@@ -43,6 +43,17 @@ def test_coordinator_goes_last_and_a_second_run_does_nothing(fleet, run):
     ]
 
 
+@pytest.mark.usefixtures("fleet")
+@pytest.mark.parametrize("timing", ["fastest", "ultrafast", "ultrafast,drift=0.05"])
+def test_lease_that_a_reload_can_outlast_gets_a_warning(server, run, timing):
+    view = replace(server.backend.live(), timing=timing)
+    server.backend.live = lambda: view
+
+    for command in (f"{APPLY} --dry-run", APPLY):
+        assert ("timing default" in run(command).stderr) == (timing != "fastest")
+    assert "timing default" not in run(APPLY).stderr
+
+
 def test_next_steps_are_named_only_after_a_complete_upgrade(fleet, run):
     first, rest = run(f"{APPLY} n2"), run(APPLY)
 

@@ -9,7 +9,8 @@ class BreakDocument(TypedDict):
     `seconds` is null if the service does not return, and a lower bound if `measured`
     is false. For a clone, `staying` of its `copies` instances keep running; if
     `promoted`, only promoted instances are counted. `outage`: for a while or for good,
-    nothing provides the service.
+    nothing provides the service. `confirm_off`: it lasts until an operator has
+    confirmed that these nodes are off.
     """
 
     resource: str
@@ -19,6 +20,7 @@ class BreakDocument(TypedDict):
     copies: int
     promoted: bool
     outage: bool
+    confirm_off: NotRequired[list[str]]
 
 
 class RolloutDocument(TypedDict):

@@ -38,7 +38,12 @@ from clusterd.policy.remotes.sampling import sampled
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import parse_timing
 from clusterd.state.documents import StatusDocument
-from clusterd.state.held_resources import leased_resources, release_bound
+from clusterd.state.held_resources import (
+    has_fence_device,
+    held_resources,
+    leased_resources,
+    release_bound,
+)
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.views.failover import failover_conditions
@@ -91,6 +96,8 @@ class LiveScenario:
     warnings: tuple[str, ...] = ()
     waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
     """See `lease_waits`."""
+    unfenceable: frozenset[str] = frozenset()
+    """The nodes without a fence device."""
     witnesses: tuple[Member, ...] = ()
     conditions: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """See `failover_conditions`."""
@@ -109,7 +116,8 @@ class LiveScenario:
     @property
     def durations(self) -> Durations:
         """The measured operation durations and the lease waits."""
-        return replace(durations_of_state(self.state, self.history), waits=self.waits)
+        measured = durations_of_state(self.state, self.history)
+        return replace(measured, waits=self.waits, unfenceable=self.unfenceable)
 
     def run_scheduler(
         self, events: Sequence[Event], *, scores: bool = False
@@ -172,6 +180,9 @@ def scenario_from(
         conditions=failover_conditions(replicated),
         # An older daemon does not report its timing profile.
         waits=lease_waits(replicated, status.get("timing", "")),
+        unfenceable=frozenset(
+            e.name for e in replicated.hosts if not has_fence_device(replicated, e.name)
+        ),
     )
 
 
@@ -202,16 +213,17 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
         profile = takeover_timing(state, member, in_force)
         fenced = _last_fencing_duration(state, member.name)
         by_fencing = [] if fenced is None else [profile.evicts_after + fenced]
-        for name, release in leased_resources(state, member.name).items():
-            bound = release_bound(state, member, release)
+        leased = leased_resources(state, member.name)
+        for name, release in held_resources(state, member.name).items():
+            bound = release_bound(state, member, release) if name in leased else None
             by_lease = [] if bound is None else [takeover_wait(profile, bound)]
             waits[member.name, name] = min((*by_fencing, *by_lease), default=None)
     return waits
 
 
 def _last_fencing_duration(state: Replicated, node: NodeName) -> float | None:
-    """Return how long the node's last fencing took, if fencing is configured."""
-    if not state.configuration.has_fencing:
+    """Return how long the node's last fencing took, if it has a fence device."""
+    if not has_fence_device(state, node):
         return None
     times = (
         each.ended_wall - each.began_wall

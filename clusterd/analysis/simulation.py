@@ -168,6 +168,7 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
                 if _takes_effect(each, simulation, done)
             ],
             describer,
+            times,
         ),
         steps=build_steps(execution, times, describer, simulation.codes),
         # After a failure, only the next transition ends the interruptions.
@@ -229,12 +230,20 @@ def _takes_effect(
     return isinstance(summary, NodeLine) or summary.resource in named
 
 
-def _summary_texts(lines: Sequence[Line], describer: Describer) -> list[str]:
+def _summary_texts(
+    lines: Sequence[Line], describer: Describer, times: Timeline
+) -> list[str]:
     """Return the lines as text; without a fence device, a fencing is only a wait."""
+    manual = {node for each in times.values() for node in each.confirmations}
+
+    def fencing(node: str, text: str) -> str:
+        wait = f"Wait for the lease of {node} to end"
+        if node in manual:
+            return f"{wait}, and for `clusterctl node confirm-off {node}`"
+        return text if describer.has_fencing() else wait
+
     return [
-        f"Wait for the lease of {each.node} to end"
-        if isinstance(each, NodeLine) and each.mode and not describer.has_fencing()
-        else text
+        fencing(each.node, text) if isinstance(each, NodeLine) and each.mode else text
         for each, text in zip(lines, texts(lines), strict=True)
     ]
 
@@ -255,7 +264,7 @@ def _votes(votes: Votes | None) -> VotesDocument | None:
 
 
 def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
-    return BreakDocument(
+    document = BreakDocument(
         resource=describer.name(found.resource),
         seconds=found.seconds,
         measured=found.is_known,
@@ -264,6 +273,9 @@ def _interruption(found: Interruption, describer: Describer) -> BreakDocument:
         promoted=found.counts_promoted,
         outage=found.is_outage,
     )
+    if found.confirmations:
+        document["confirm_off"] = sorted(found.confirmations)
+    return document
 
 
 def _with_omitted(
@@ -312,9 +324,14 @@ def _with_downtime(
     if not ups:
         return found
     downs = [s.begin for e, s in steps if e.task == down and not e.pseudo]
-    first = min(ups, key=lambda each: each.end)
+    first = min(ups, key=lambda each: (bool(each.confirmations), each.end))
     seconds = max(0.0, first.end - max(downs, default=0.0))
-    return replace(found, seconds=seconds, is_known=first.is_known)
+    return replace(
+        found,
+        seconds=seconds,
+        is_known=first.is_known,
+        confirmations=first.confirmations,
+    )
 
 
 def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocument:

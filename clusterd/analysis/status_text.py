@@ -149,6 +149,13 @@ def format_size(count: int) -> str:
     return f"{count / 1024**power:.1f}{'KMGT'[power - 1]}" if power else str(count)
 
 
+def confirmation_text(interruption: BreakDocument) -> str:
+    """Name the commands that an interruption waits for; empty if there are none."""
+    nodes = interruption.get("confirm_off", ())
+    commands = " and ".join(f"`clusterctl node confirm-off {each}`" for each in nodes)
+    return f"until {commands}" if commands else ""
+
+
 def interruption_text(interruption: BreakDocument) -> str:
     """Return one sentence about an interrupted resource."""
     name, seconds = interruption["resource"], interruption["seconds"]
@@ -164,6 +171,8 @@ def interruption_text(interruption: BreakDocument) -> str:
         brief = f"temporarily has no {role} instance"
     if seconds is None:
         return f"{name} {lasting}"
+    if until := confirmation_text(interruption):
+        return f"{name} {brief} {until}"
     if not interruption["measured"]:
         least = f"at least {format_seconds(seconds)}" if seconds else "duration unknown"
         return f"{name} {brief} ({least})"

@@ -10,6 +10,7 @@ from clusterd.analysis.simulation import (
     SimulationDocument,
 )
 from clusterd.analysis.simulation_steps import StepDocument
+from clusterd.analysis.status_text import confirmation_text
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import (
     BLANK_LINE,
@@ -132,7 +133,9 @@ def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
         text = f"left with no {role} instance" if total else "not restarted"
         return name, Span(text, Style.BAD)
     time = format_seconds(seconds)
-    if not interruption["measured"]:
+    if until := confirmation_text(interruption):
+        time = until
+    elif not interruption["measured"]:
         time = f"at least {time}" if seconds else "unknown duration"
     return name, f"no {role} instance: {time}" if total else time
 

@@ -30,10 +30,12 @@ class Durations:
 
     `waits` gives the seconds until a lost node has released a resource, by (node,
     resource); None if unknown. If present, these replace the duration of fencing.
+    On the `unfenceable` nodes, only an operator can end a wait of unknown length.
     """
 
     measured: Mapping[tuple[str, str], float]
     waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
+    unfenceable: frozenset[str] = frozenset()
 
     def of(self, action: Action) -> float | None:
         """Return the expected duration of an action; None if it was never measured."""
@@ -55,6 +57,12 @@ class Durations:
         waits = [self.waits[each] for each in places if each in self.waits]
         known = [each for each in waits if each is not None]
         return max(known, default=0.0) if len(known) == len(waits) else None
+
+    def confirmations(self, action: Action) -> frozenset[str]:
+        """Return the action's node if an operator must confirm that it is off."""
+        if action.node is None or self.earliest_end(action) is not None:
+            return frozenset()
+        return self.unfenceable & {action.node.name}
 
 
 def _names(action: Action) -> tuple[str, ...]:

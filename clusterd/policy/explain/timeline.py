@@ -32,6 +32,8 @@ class Span:
     begin: float
     end: float
     is_known: bool
+    confirmations: frozenset[str]
+    """The nodes whose `confirm-off` a step up to here waits for."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,6 +54,7 @@ class Interruption:
     """Only the promoted instances are counted."""
     is_outage: bool = True
     """Nothing provides the service meanwhile."""
+    confirmations: frozenset[str] = frozenset()
 
 
 Timeline = dict[Action, Span]
@@ -81,6 +84,9 @@ def timeline(execution: Execution, durations: Durations) -> Timeline:
             is_known=is_measured
             and over is not None
             and all(each.is_known for each in before),
+            confirmations=durations.confirmations(action).union(
+                *(each.confirmations for each in before)
+            ),
         )
     return found
 
@@ -129,7 +135,10 @@ def _of_leaf(
     begin = min((times[each].begin for each in downs), default=0.0)
     end = max((times[each].end for each in ups), default=begin)
     known = all(times[each].is_known for each in (*ups, *downs))
-    return Interruption(resource=leaf, seconds=end - begin, is_known=known)
+    nodes = frozenset(node for each in ups for node in times[each].confirmations)
+    return Interruption(
+        resource=leaf, seconds=end - begin, is_known=known, confirmations=nodes
+    )
 
 
 def _of_clone(

@@ -97,7 +97,7 @@ def _alerts(state: Replicated) -> Advice:
     if not names:
         return (
             "no Alert resource; external monitoring is not checked",
-            "set up one of them; see docs/howto/monitor.md",
+            "set up alerts; see docs/howto/monitor.md",
         )
     online = [each.name for each in state.hosts if each.state is MemberState.ONLINE]
     for name in names:

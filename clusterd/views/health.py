@@ -48,10 +48,16 @@ CLOCK_SKEW_MAX = 1.0
 FINDINGS_LISTED = 5
 """Findings shown for each check in a cluster with remote members."""
 _NEED_CLUSTER = {
-    **dict.fromkeys(("links", "votes", "certificates"), "not checked: no cluster"),
+    **dict.fromkeys(
+        ("links", "packets", "votes", "certificates"), "not checked: no cluster"
+    ),
     "timing": "the daemon has real-time priority; nftables is not checked",
 }
 """The checks for which only a member has all data, and their text on another node."""
+_NEED_EVERY_NODE = (
+    *("packets", "clocks", "agents", "units", "versions", "certificates", "disk"),
+    *("tasks", "timing", "builds", "files"),
+)
 
 Finding: TypeAlias = tuple[Verdict, str, str]
 """Severity, description and suggested fix."""
@@ -105,6 +111,21 @@ def health_document(
         "examined": [each.node for each in vitals],
         "checks": checks,
     }
+
+
+def qualify_check(
+    check: HealthCheckDocument, silent: Sequence[str], *, is_stale: bool
+) -> HealthCheckDocument:
+    """Keep a passed check from speaking for `silent` nodes, or from a stale state."""
+    name = check["check"]
+    if check["verdict"] != "ok" or check["next"]:
+        return check
+    if is_stale and name == "alerts":
+        return _document(name, "ok", "not checked: no quorum", "clusterctl status")
+    if silent and name in _NEED_EVERY_NODE:
+        text = f"no problem found; not checked on {abbreviate(silent)}"
+        return _document(name, "ok", text, "")
+    return check
 
 
 def status_check(status: StatusDocument) -> HealthCheckDocument:

@@ -31,6 +31,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import all_names
 from clusterd.views.health import (
     health_document,
+    qualify_check,
     removed_health_document,
     status_check,
     waiting_health_document,
@@ -157,9 +158,12 @@ async def check_health(context: RequestContext) -> HealthDocument:
     document["checks"] += await context.await_read(
         check_files(backend, responding), "comparing the nodes' files did not finish"
     )
-    if live.is_remote:
-        checks = document["checks"]
-        document["checks"] = [e for e in checks if e["check"] not in _CLUSTER_CHECKS]
+    silent = [each.node for each in found if each.vitals is None]
+    document["checks"] = [
+        qualify_check(each, silent, is_stale=not live.has_quorum)
+        for each in document["checks"]
+        if not (live.is_remote and each["check"] in _CLUSTER_CHECKS)
+    ]
     return document
 
 

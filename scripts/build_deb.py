@@ -160,6 +160,12 @@ def _add_documentation(stage: Path) -> None:
     documents = stage / "usr/share/doc/clusterd"
     documents.mkdir(parents=True)
     shutil.copyfile(TEMPLATES / "copyright", documents / "copyright")
+    # Hints name these pages by their path in the checkout.
+    pages = [*ROOT.glob("docs/**/*.md"), *ROOT.glob("docs/images/*")]
+    for page in (ROOT / "README.md", ROOT / "CHANGELOG.md", *pages):
+        target = documents / page.relative_to(ROOT)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(page, target)
     (documents / "examples").symlink_to(f"/{PREFIX}/share/clusterd/examples")
     shared = stage / "usr/share/clusterd"
     shared.mkdir()

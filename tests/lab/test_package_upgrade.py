@@ -7,6 +7,7 @@ and none may cost a request or restart a resource. A fifth host is in no cluster
 import contextlib
 import json
 import os
+import re
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -218,6 +219,15 @@ def test_package_contains_the_alert_rules(site):
     rules = "/usr/share/clusterd/prometheus/clusterd.rules.yaml"
 
     assert "alert: ClusterError" in shell(site.members[0], f"cat {rules}")
+
+
+def test_package_contains_the_pages_that_hints_name(site):
+    pages = re.findall(
+        r"docs/\S+\.md", shell(site.first, "clusterctl cluster health -o json || :")
+    )
+
+    assert pages
+    shell(site.first, f"cd /usr/share/doc/clusterd; ls {' '.join(pages)}")
 
 
 def test_reload_applies_the_options_of_the_unit_or_refuses_them(site):

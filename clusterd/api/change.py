@@ -5,6 +5,7 @@ arguments to a `Change`. It returns no commands if the state is already as reque
 and raises RequestRefusedError if the request is invalid or unsafe.
 """
 
+import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import NamedTuple, cast
@@ -31,6 +32,12 @@ from clusterd.state.replicated import Replicated
 from clusterd.views.failover import replication_warnings
 from clusterd.wire.codec import to_data
 
+_VOTERS_POLL_INTERVAL = 0.02
+_VOTE_STILL_COUNTS = (
+    "warning: the removed vote still counts toward quorum, because the other nodes have"
+    " not yet confirmed the change; keep all nodes running"
+)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
@@ -42,6 +49,8 @@ class Change:
     """What the cluster will commit as a result; the plan includes its effect."""
     vacated: frozenset[NodeName] = frozenset()
     """The change is refused if a resource on these nodes has nowhere else to go."""
+    removes_vote: bool = False
+    """The response waits for Raft to follow, because a shutdown may come next."""
 
 
 class Author(NamedTuple):
@@ -71,7 +80,20 @@ async def run_change(
         if refusal.fault.code == "E-NOT-SAFE":
             context.require_quorum()  # Without it, the reason may no longer be true.
         raise
-    return await commit_change(context, state, change)
+    response = await commit_change(context, state, change)
+    is_awaited = change.removes_vote and not context.is_dry_run
+    if is_awaited and not await _await_voters(context):
+        response["summary"].append(_VOTE_STILL_COUNTS)
+    return response
+
+
+async def _await_voters(context: RequestContext) -> bool:
+    """Return whether Raft drops the removed votes by the deadline."""
+    while context.backend.live().has_former_voters:
+        if asyncio.get_running_loop().time() >= context.deadline:
+            return False
+        await asyncio.sleep(_VOTERS_POLL_INTERVAL)
+    return True
 
 
 async def commit_change(

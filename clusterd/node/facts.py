@@ -27,6 +27,7 @@ class Facts:
     is_leader: bool
     is_raft_member: bool
     """This node is a Raft voter or learner."""
+    has_former_voters: bool = False
     leader: NodeName | None
     leader_age: float
     is_catching_up: bool = False
@@ -70,6 +71,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         is_catching_up=facts.is_catching_up,
         heartbeat_ages=facts.heard_ages,
         voters=frozenset(each.name for each in state.members if each.has_vote),
+        has_former_voters=facts.has_former_voters,
         remotes=frozenset(each.name for each in state.remotes),
         lease_valid=facts.lease_valid,
         is_releasing=facts.is_releasing,

@@ -301,6 +301,7 @@ class NodeMachine:
         return Facts(
             is_leader=self._driver.is_leader,
             is_raft_member=self.settings.raft_id in self._driver.member_ids,
+            has_former_voters=self._driver.has_former_voters,
             leader=leader if is_current else None,
             is_catching_up=leader is not None and not is_current,
             leader_age=0.0 if leader else now - self._leader_at,

@@ -271,6 +271,13 @@ class RaftDriver:
         return self._voters[1]
 
     @property
+    def has_former_voters(self) -> bool:
+        """Whether Raft still counts a vote that the member list no longer has."""
+        members = self._state_machine.state.full_members
+        wanted = {each.raft_id for each in members if each.has_vote}
+        return not all(half <= wanted for half in self.voters)
+
+    @property
     def is_in_every_majority(self) -> bool:
         """Whether nothing is committed without this node, by any change in its log."""
         own, voters = self._settings.raft_id, self.voters

@@ -204,6 +204,8 @@ class LocalView:
     tiebreaker: Mapping[NodeName, TiebreakerReport] = field(default_factory=dict)
     isolated: Replicated | None = None
     """The private state in which this node manages resources without quorum."""
+    has_former_voters: bool = False
+    """Raft has not yet dropped a vote that was removed from `voters`."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

@@ -20,7 +20,6 @@ def test_single_voter_keeps_quorum_when_both_non_voters_die() -> None:
         for each in others:
             done = first.ctl("quorum", "vote", each.name, "off")
             assert done.returncode == 0, done.stderr
-        first.wait("one vote", lambda: first.status()["coordinator"] == "n1")
 
         for each in others:
             each.stop(signal.SIGKILL)

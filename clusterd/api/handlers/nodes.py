@@ -257,7 +257,7 @@ def remove_node(
         raise not_safe(text, hint)
     command = RemoveMember(node=node, author=by.name, wall=by.wall)
     words = f"{node} is no longer a member; it must join again to return"
-    return Change(commands=(command,), summary=(words,))
+    return Change(commands=(command,), summary=(words,), removes_vote=member.has_vote)
 
 
 @methods.add("vote", Role.ADMIN)
@@ -267,11 +267,13 @@ def set_vote(
     """Make a member a voter, or with `on` false a non-voter."""
     word = "a vote" if on else "no vote"
     if known_member(node, state).has_vote is on:
-        return Change(summary=(f"{node} already has {word}",))
+        return Change(summary=(f"{node} already has {word}",), removes_vote=not on)
     if state.format < FORMAT_1:
         raise not_finalized()
     change = SetVote(node=node, has_vote=on, author=by.name, wall=by.wall)
-    return Change(commands=(change,), summary=(f"{node} has {word}",))
+    return Change(
+        commands=(change,), summary=(f"{node} has {word}",), removes_vote=not on
+    )
 
 
 @methods.add("node-link", Role.ADMIN)

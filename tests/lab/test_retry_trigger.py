@@ -31,7 +31,7 @@ def counts(cluster: Cluster, name: str) -> list[dict[str, object]]:
     """Return the stored fail counts of a resource on n2."""
     state = cluster.request("state")
     assert isinstance(state, dict)
-    status = state["status"]
+    status = state.get("status", {})  # Omitted until the first probe.
     assert isinstance(status, dict)
     found = status.get("fail_counts", [])
     assert isinstance(found, list)

@@ -12,6 +12,7 @@ usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND].
   --before   also run COMMAND beside the fast tier; the lanes start after it has ended
 
 The duration of each stage and test is written to .test-results/durations.tsv.
+The tests' temporary files are kept only if the run fails.
 
 With --long, results are recorded in .test-results. A run on the same commit with the
 same uncommitted changes continues where the last one stopped, and summarizes both.
@@ -228,18 +229,27 @@ def main(arguments: Sequence[str]) -> int:
     compileall.compile_dir("clusterd", quiet=2)
     tiers = _tiers(arguments)
     journals = _journal_directory(arguments, tiers)
+    files = Path(tempfile.mkdtemp(prefix="pytest-"))  # Short enough for Unix sockets.
     with tempfile.TemporaryDirectory(prefix="clusterd-tests-") as scratch:
-        stages = _run(arguments, tiers, Path(scratch), journals or Path(scratch))
+        stages = _run(arguments, tiers, Path(scratch), journals or Path(scratch), files)
     _write_durations(stages)
     _summarize(tiers, stages)
     if journals is not None:
         _print(f"recorded in {journals}; run again to continue, or add --restart")
     statuses = [each.status for each in stages if each.status != 0]
+    if statuses and any(files.iterdir()):
+        _print(f"the tests' temporary files: {files}")
+    else:
+        shutil.rmtree(files, ignore_errors=True)
     return next(filter(None, statuses), INTERRUPTED if statuses else 0)
 
 
 def _run(
-    arguments: Sequence[str], tiers: Sequence[str], scratch: Path, journals: Path
+    arguments: Sequence[str],
+    tiers: Sequence[str],
+    scratch: Path,
+    journals: Path,
+    files: Path,
 ) -> list[Stage]:
     """Collect the tests once, divide them into stages, and run those."""
     forwarded = [
@@ -255,19 +265,23 @@ def _run(
     # Ctrl-C reaches pytest too. Outlive it, so that it can tear down its clusters.
     signal.signal(signal.SIGINT, scheduler.interrupt)
     if not tiers:
-        stages = [*before, _pytest_stage(SELECTION, forwarded, scratch), *commands]
+        selection = _pytest_stage(SELECTION, forwarded, scratch, files)
+        stages = [*before, selection, *commands]
         scheduler.run_in_turn(stages)
         return stages
 
     file = scratch / "inventory.json"
     forwarded += [f"--inventory={file}", *(f"--tier={each}" for each in tiers)]
-    collect = _pytest_stage(COLLECT, forwarded, scratch)
+    collect = _pytest_stage(COLLECT, forwarded, scratch, files)
     scheduler.run_in_turn([collect])
     inventory = json.loads(file.read_text()) if file.exists() else {}
 
     def planned(*names: str) -> list[Stage]:
-        found = (name for name in names if name in inventory)
-        return [_pytest_stage(e, forwarded, journals, inventory[e]) for e in found]
+        return [
+            _pytest_stage(name, forwarded, journals, files, inventory[name])
+            for name in names
+            if name in inventory
+        ]
 
     parallel, untimed, light = planned(PARALLEL), planned(UNTIMED), planned(LIGHT)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
@@ -357,11 +371,17 @@ def _selects_tests(argument: str) -> bool:
 
 
 def _pytest_stage(
-    name: str, arguments: Sequence[str], journals: Path, expected: Sequence[str] = ()
+    name: str,
+    arguments: Sequence[str],
+    journals: Path,
+    files: Path,
+    expected: Sequence[str] = (),
 ) -> Stage:
     journal = journals / f"{name}.jsonl"
     command = [sys.executable, "-m", "pytest", "-rfE", f"--journal={journal}"]
-    command += _pytest_options(name, arguments)
+    # Without --basetemp, pytest deletes the files of earlier runs when it exits. Two
+    # stages that do so at the same time get a warning, and warnings are errors.
+    command += [f"--basetemp={files / name}", *_pytest_options(name, arguments)]
     return Stage(name=name, command=command, journal=journal, expected=expected)
 
 

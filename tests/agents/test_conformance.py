@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -39,13 +40,14 @@ def judged(agent: Path, *words: str, inside: Sequence[str] = ()) -> tuple[int, s
         "no:cacheprovider",
     ]
     named = ["--pyargs", f"{KIT}.lifecycle", "--agent", str(agent)]
-    done = subprocess.run(
-        [*command, *named, *words],
-        check=False,
-        capture_output=True,
-        text=True,
-        cwd=agent.parent,
-    )
+    with tempfile.TemporaryDirectory() as files:
+        done = subprocess.run(
+            [*command, f"--basetemp={files}", *named, *words],
+            check=False,
+            capture_output=True,
+            text=True,
+            cwd=agent.parent,
+        )
     return done.returncode, done.stdout
 
 

@@ -109,6 +109,16 @@ def test_lab(cluster): wait(cluster)
 @pytest.mark.databases
 def test_database(): pass
 """
+WRITING = """\
+import pathlib, pytest
+
+@pytest.mark.process
+def test_process(tmp_path): (tmp_path / "log").touch()
+@pytest.mark.lab
+def test_lab(tmp_path):
+    (tmp_path / "log").touch()
+    assert not pathlib.Path("fail").exists()
+"""
 SKIPPING = """\
 import pytest
 
@@ -145,6 +155,13 @@ def take_calls(project: Path) -> list[str]:
     calls = (project / "calls").read_text().split()
     (project / "calls").write_text("")
     return calls
+
+
+@pytest.fixture(autouse=True)
+def temporary_files(tmp_path_factory, monkeypatch):
+    directory = tmp_path_factory.mktemp("tmp")
+    monkeypatch.setenv("TMPDIR", str(directory))
+    return directory
 
 
 @pytest.fixture
@@ -264,3 +281,18 @@ def test_no_skips_fails_every_skip_that_is_not_allowed(project: Path) -> None:
     assert "0 passed, 3 failed, 2 skipped" in summary
     for test in ("test_x.py::test_marked", "test_x.py::test_called", "test_y.py"):
         assert f"FAILED {test}\n" in summary
+
+
+def test_stages_have_their_own_temporary_files_which_only_a_failure_keeps(
+    project, temporary_files
+):
+    (project / "test_x.py").write_text(WRITING)
+    assert run(project, "--lab")[0] == 0
+    assert not list(temporary_files.iterdir())
+
+    (project / "fail").touch()
+    status, summary = run(project, "--lab")
+    [kept] = temporary_files.iterdir()
+    assert status == 1
+    assert f"temporary files: {kept}\n" in summary
+    assert {each.parents[1].name for each in kept.glob("*/*/log")} == {"lab", "process"}

@@ -365,6 +365,19 @@ def _primitives(resources: Sequence[Tree]) -> Iterator[Tree]:
         yield from _primitives(each["members"])
 
 
+def lost_nodes(history: Sequence[Tree], failing: str | None) -> list[str]:
+    """Return the nodes that were declared lost, unless that was to fence `failing`.
+
+    A stop fails on that node. Repeated fencing is delayed, and may never take place.
+    """
+    return [
+        each["node"]
+        for each in history
+        if each["kind"] == "node-lost"
+        and not (each["node"] == failing and "fencing requested" in each["text"])
+    ]
+
+
 def check_losses(
     lost: Collection[str], fenced: Collection[str], silenced: Collection[str]
 ) -> list[str]:

@@ -82,7 +82,8 @@ class RoundRunner:
         self.acknowledged_writes = 0
         yield
         history = site.read("history", since_wall=began, limit=1000)["entries"]
-        lost = [each["node"] for each in history if each["kind"] == "node-lost"]
+        failing = plan.node if plan.command in SCENARIOS else None
+        lost = checks.lost_nodes(history, failing)
         if found := self.check_losses(plan, lost):
             raise ViolationError(*found)
         if site.read("status")["failures"]:

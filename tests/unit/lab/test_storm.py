@@ -372,3 +372,13 @@ def test_only_a_wait_for_replicas_excuses_a_missing_primary(kind, text, is_waiti
     status = {"waits": [{"kind": kind, "node": "n1", "text": text}]}
 
     assert postgres.is_promotion_waiting(status) == is_waiting
+
+
+def test_failed_stop_explains_only_the_fencing_request_for_its_node():
+    def lost(node, why):
+        entry = {"kind": "node-lost", "node": node, "text": f"{node} is lost: {why}"}
+        return checks.lost_nodes([entry], "n3")
+
+    assert lost("n3", "fencing requested: slow failed there") == []
+    assert lost("n2", "fencing requested: slow failed there") == ["n2"]
+    assert lost("n3", "heartbeat timeout") == ["n3"]

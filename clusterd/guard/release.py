@@ -7,7 +7,7 @@ The watchdog is starved while something may be left that should be gone.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from clusterd.model.guard_rule import GuardRule, StopStep
@@ -22,6 +22,8 @@ STOP_RETRY_INTERVAL = 2.0
 """Seconds until a stop that starves the watchdog is tried again."""
 TEARDOWN_MARGIN = 10.0
 """Seconds beyond its timeouts after which the teardown counts as failed."""
+CLEANUP_DELAY_MAX = 5.0
+"""Seconds for which the stop of a killed resource may wait for the other stops."""
 
 _KILLED = (GuardRule.PROCESS, GuardRule.UNKNOWN)
 _NEVER = float("inf")
@@ -201,9 +203,21 @@ class SessionRelease:
         else:
             self._retry_at = _NEVER
 
+    def _teardown_step(self, name: str) -> StopStep:
+        """Put class `process` last in its level, so that the others get the CPU.
+
+        It has been killed, and no successor waits for its stop. Half of its timeout
+        remains before a resource that it depends on must begin to stop.
+        """
+        step = self._step(name)
+        if self._rules[name] != GuardRule.PROCESS:
+            return replace(step, level=2 * step.level)
+        delay = min(CLEANUP_DELAY_MAX, step.stop_timeout / 2)
+        return replace(step, level=2 * step.level + 1, within=step.within + delay)
+
     def _start_teardown(self, now: float) -> bool:
         self._attempted = self._unstopped
-        steps = {name: self._step(name) for name in self._unstopped}
+        steps = {name: self._teardown_step(name) for name in self._unstopped}
         # Each stop may be tried twice. A teardown that takes longer is itself stuck.
         longest = max(max(e.within, e.stop_timeout) for e in steps.values())
         self._give_up_at = now + 2 * longest + TEARDOWN_MARGIN

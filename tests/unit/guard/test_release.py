@@ -58,6 +58,27 @@ def test_release_is_reported_only_after_the_teardown(rule):
     assert events(enforcer) == ["released"]
 
 
+@pytest.mark.parametrize("rule", ["kernel", "stop", "fence", "unknown"])
+def test_stops_of_killed_resources_come_last_in_their_level(rule):
+    rules = {"api": "process", "app": "process", "db": rule, "disk": rule}
+    stops = {
+        "api": StopStep(stop_timeout=60.0, within=60.0),
+        "app": FIVE_SECONDS,
+        "db": FIVE_SECONDS,
+        "disk": StopStep(level=1, stop_timeout=5.0, within=10.0),
+    }
+    kernel = FakeKernel(records=dict.fromkeys(rules, 1))
+    enforcer = make_enforcer(kernel)
+    enforcer.handle(Lease(until=101.0, session=1, exclusive=rules, stops=stops))
+
+    after(1.0, kernel, enforcer)
+
+    steps = kernel.teardown
+    assert steps["db"].level < steps["app"].level < steps["disk"].level
+    latest_starts = {name: e.within - e.stop_timeout for name, e in steps.items()}
+    assert latest_starts == {"api": 5.0, "app": 2.5, "db": 0.0, "disk": 5.0}
+
+
 def test_class_stop_is_killed_only_after_its_time_limit():
     kernel, enforcer = lease_ended("stop", watchdog=2.0)
 
@@ -200,7 +221,7 @@ def test_address_in_maintenance_outlasts_the_lease(is_added_later):
 def test_teardown_that_never_exits_counts_as_failed():
     kernel, enforcer = lease_ended("process")
 
-    after(2 * 5.0 + TEARDOWN_MARGIN, kernel, enforcer)
+    after(2 * (2.5 + 5.0) + TEARDOWN_MARGIN, kernel, enforcer)  # It may begin late.
 
     assert events(enforcer) == ["stuck", "released"]
 

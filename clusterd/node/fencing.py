@@ -141,10 +141,9 @@ class FencingDriver:
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._heard_lost = {}, {}, {}
         self._ending, self._powering_on = set(), {}
-        self._fencer.handle(
-            inputs.Adopt(past=context.state.fencings, wall=context.wall),
-            context.now,
-        )
+        # In a race, a backoff would let the node that keeps failing fence the other.
+        past = () if self._is_racing else context.state.fencings
+        self._fencer.handle(inputs.Adopt(past=past, wall=context.wall), context.now)
 
     def _update_fencer(self, context: Context) -> Iterator[FencingOutput]:
         """Pass configuration and membership changes to the fencer."""

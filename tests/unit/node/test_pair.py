@@ -271,3 +271,18 @@ def test_simulation_predicts_what_the_survivor_does(settings, change, node, expe
         if not each.optional and each.runnable
     }
     assert sorted(done) == expected
+
+
+def test_earlier_fencings_do_not_delay_the_node_that_should_win_the_race():
+    world = pair(FENCED)
+
+    for _ in range(5):
+        world.fenced.clear()
+        power_off(world, N2)
+        world.until(
+            lambda: FenceAction.OFF in [e.instruction.action for e in world.fenced], 5.0
+        )
+        world.run(3.0)
+        world.start(N2)
+        world.run(10.0)
+        assert world.state(N1).member(N2).state is MemberState.ONLINE

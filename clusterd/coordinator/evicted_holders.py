@@ -5,6 +5,7 @@ readmitted with them, has stopped them (`node.isolation`), or has gone silent.
 See docs/decisions/node-isolated-start.md.
 """
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.coordinator.membership import Context, has_rebooted, is_reachable
@@ -15,6 +16,9 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.held_resources import started_without_quorum_on
 from clusterd.state.replicated import Replicated
+
+_RETURN_LEASES = 3
+"""Leases after the first contact in which a node is readmitted, or else stops them."""
 
 
 def evicted_hosts(state: Replicated) -> tuple[NodeName, ...]:
@@ -27,14 +31,18 @@ def evicted_hosts(state: Replicated) -> tuple[NodeName, ...]:
 
 
 def kept_by_evicted(context: Context) -> frozenset[ResourceName]:
-    """Return the top-level resources that only an evicted, reachable node runs."""
+    """Return the top-level resources that only an evicted, reachable node may run."""
     state = context.state
     if not (evicted := evicted_hosts(state)):
         return frozenset()
     members = state.full_members
     holders = [e for e in members if e.name in evicted and _keeps(context, e)]
     online = [each for each in members if each.state is MemberState.ONLINE]
-    return _running_on(state, holders) - _running_on(state, online)
+    kept = _running_on(state, holders)
+    if any(_has_just_returned(context, each) for each in holders):
+        # The log does not know yet what it has started while it was cut off.
+        kept = _tops(state, started_without_quorum(state.configuration))
+    return kept - _running_on(state, online)
 
 
 def with_bans(state: ClusterState, tops: frozenset[ResourceName]) -> ClusterState:
@@ -62,10 +70,20 @@ def _keeps(context: Context, member: Member) -> bool:
     )
 
 
+def _has_just_returned(context: Context, member: Member) -> bool:
+    peers = [member]
+    if member.name == context.node:
+        others = (e for e in context.state.full_members if e.name != context.node)
+        peers = [each for each in others if is_reachable(context, each)]
+    since = context.now - _RETURN_LEASES * context.timing.lease
+    return all(context.membership.peers.get(e.name).heard_since > since for e in peers)
+
+
 def _running_on(state: Replicated, members: list[Member]) -> frozenset[ResourceName]:
-    return frozenset(
-        top.name
-        for each in members
-        for name in started_without_quorum_on(state, each.name)
-        if (top := state.configuration.top_of(name)) is not None
-    )
+    names = (n for e in members for n in started_without_quorum_on(state, e.name))
+    return _tops(state, names)
+
+
+def _tops(state: Replicated, names: Iterable[ResourceName]) -> frozenset[ResourceName]:
+    tops = map(state.configuration.top_of, names)
+    return frozenset(each.name for each in tops if each is not None)

@@ -10,6 +10,7 @@ from clusterd.state.command import (
     CleanUp,
     ClearHold,
     Configure,
+    Evict,
     RemoveMember,
     SetAttributes,
     SetHold,
@@ -363,3 +364,27 @@ def test_changed_holder_is_restarted_also_while_there_is_a_second_one():
         ("start", "new"),
     ]
     assert world.holders() == [N1]
+
+
+@EITHER
+def test_returning_node_does_not_start_beside_a_survivor_that_is_then_evicted(holder):
+    text = SITE.replace("release: process", "release: process, on-doubt: stop")
+    text = text.replace("  order: [{first: proxies, then: site}]\n", "")
+    world, survivor = pair(text % holder), other(holder)
+    power_off(world, holder)
+    world.run(15.0)
+    assert world.holders() == [survivor]
+    session = world.state(survivor).member(survivor).session
+    forget_calls(world)
+
+    world.computers[survivor].is_guard_frozen = True  # It delays the readmission.
+    world.start(holder)
+    # Submitted before the election, the eviction precedes the survivor's report.
+    evict = Evict(node=survivor, session=session, reason="test", wall=WALL)
+    assert isinstance(world.request(survivor, evict), Accepted)
+    world.run(2.0)
+    world.computers[survivor].is_guard_frozen = False
+    world.run(20.0)
+
+    assert "start vip" not in changes(world, holder)
+    assert world.holders() == [survivor]

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TypeAlias
 
 import grpc
-from tenacity import AsyncRetrying, RetryCallState
+from tenacity import AsyncRetrying, RetryCallState, retry_if_result
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
@@ -148,7 +148,9 @@ class Dialer:
     async def run(self) -> None:
         """Connect and reconnect until cancelled."""
         retrying = AsyncRetrying(
-            retry=lambda _: not self.connected, wait=self._pause, sleep=self._sleep
+            retry=retry_if_result(lambda _: not self.connected),
+            wait=self._pause,
+            sleep=self._sleep,
         )
         async with asyncio.TaskGroup() as group:
             while True:
@@ -162,7 +164,7 @@ class Dialer:
             self._attempts.add(attempt)
             attempt.add_done_callback(self._attempts.discard)
 
-    def _pause(self, retries: RetryCallState) -> float:
+    def _pause(self, retry_state: RetryCallState) -> float:
         """Return a random pause, so that nodes do not synchronize.
 
         It is short while a lease may depend on it. A Raft stream follows its heartbeat
@@ -170,7 +172,7 @@ class Dialer:
         """
         longest = PAUSE_MAX
         if self._kind is StreamKind.LINK and self.up.is_set():
-            down_for = retries.seconds_since_start or 0.0
+            down_for = retry_state.seconds_since_start or 0.0
             longest = min(PAUSE_MAX, PAUSE_MIN + _PAUSE_GROWTH * down_for)
         return random.uniform(max(PAUSE_MIN, longest / 2), longest)  # noqa: S311
 

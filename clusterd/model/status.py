@@ -209,6 +209,8 @@ class NodeHistory:
     refused_reload: OperationResult | None = None
     """A reload that the agent refused while the service kept running (log format 2).
     The next reload, start, stop or cleanup clears it."""
+    reported_at: int = 0
+    """The log index of the `ReportIsolation` that has set `started` (log format 4)."""
 
     @property
     def needs_probe(self) -> bool:

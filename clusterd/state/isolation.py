@@ -17,7 +17,7 @@ from clusterd.model.isolation import isolation_scope, started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import names_within
-from clusterd.model.status import Hold, HoldKind, NodeHistory, Status
+from clusterd.model.status import Hold, HoldKind, NodeHistory, Operation, Status
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import Admit, ReportIsolation, SetHold
 from clusterd.state.history import accept, entry
@@ -137,7 +137,8 @@ def report_isolation(
             for each in command.started
         )
         for each in (*_to_probe(status, node, names), *started):
-            histories[history_name(each.instance)] = each
+            reported = replace(each, reported_at=state.index)
+            histories[history_name(each.instance)] = reported
         status = status.with_histories_on(node, list(histories.values()))
         state = replace(state, status=status)
     if not command.seconds:
@@ -145,6 +146,15 @@ def report_isolation(
     text = f"{node} managed resources without quorum for {command.seconds:.1f} s"
     cause = "it was cut off or evicted, and they have `on-doubt: start`"
     return accept(state, entry("isolated", text, command.wall, node=node, cause=cause))
+
+
+def predates_report(state: Replicated, operation: Operation, planned_at: int) -> bool:
+    """Tell whether an operation was planned before its node reported the instance.
+
+    It may have other parameters than the start, and would then miss the instance.
+    """
+    history = state.status.of(operation.node, history_name(operation.instance))
+    return bool(history and history.needs_probe and history.reported_at > planned_at)
 
 
 def _to_probe(

@@ -22,6 +22,7 @@ from clusterd.state.activity import at_most_once
 from clusterd.state.command import Intend
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.history import append_history, entry
+from clusterd.state.isolation import predates_report
 from clusterd.state.protection import after_dispatch
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
@@ -45,6 +46,7 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
         state = _cancel(state, each)
     for each in command.operations:
         is_stale = predates_constraint(state, each, command.planned_at)
+        is_stale |= predates_report(state, each, command.planned_at)
         if not is_stale and rejection_reason(state, each) is None:
             if each.command:
                 state = rejoins.begin(state, each, command.wall)

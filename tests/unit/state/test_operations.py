@@ -1,11 +1,20 @@
 """The final safety check on dispatched operations, which uses only committed state."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.model.membership import Proof
 from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode, Outcome
-from clusterd.state.command import Admit, Configure, Evict, Intend, Release
+from clusterd.state.command import (
+    Admit,
+    Configure,
+    Evict,
+    Intend,
+    Release,
+    ReportIsolation,
+)
 from clusterd.state.operations import rejection_reason
 from tests.unit.state.log import CONFIGURATION, DB, N1, N2, N3, VIP, WEB, Log, admitted
 
@@ -209,3 +218,18 @@ def test_summary_is_added_to_the_history_once(log: Log) -> None:
         "start vip n1",
         "7-1",
     )
+
+
+@pytest.mark.parametrize("action", ["monitor", "start", "stop"])
+def test_operation_planned_before_an_isolation_report_is_dropped(log, action):
+    operation = log.order(N2, action, VIP, params={"ip": "new"})
+    start = replace(operation, operation="start", params={"ip": "old"})
+    planned_at = log.state.index
+    log.accepted(ReportIsolation(node=N2, seconds=5.0, started=(start,)))
+
+    log.put(Intend(operations=(operation,), planned_at=planned_at))
+    assert not log.is_ordered(operation)
+
+    probe = replace(start, operation="monitor", operation_id="probe")
+    log.put(Intend(operations=(probe,), planned_at=planned_at + 1))
+    assert log.is_ordered(probe)

@@ -17,7 +17,6 @@ from clusterd.coordinator.attribute_changes import AttributeDebouncer
 from clusterd.coordinator.attribute_readers import attribute_readers
 from clusterd.coordinator.backoff import BackoffTimers
 from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
-from clusterd.coordinator.evicted_holders import kept_by_evicted, with_bans
 from clusterd.coordinator.membership import (
     Context,
     due_commands,
@@ -34,6 +33,11 @@ from clusterd.coordinator.remote_scheduling import (
 )
 from clusterd.coordinator.rollouts import RolloutTracker
 from clusterd.coordinator.switchovers import SwitchoverChecks
+from clusterd.coordinator.unleased_holders import (
+    has_unconfirmed_holder,
+    kept_by_evicted,
+    with_bans,
+)
 from clusterd.model.clone_timeouts import is_clone_timeout
 from clusterd.model.cluster import ClusterState
 from clusterd.model.history import Decision
@@ -485,6 +489,8 @@ class CoordinatorMachine:
                 return []
             if self._progress is not None and self._progress.awaits_commit(context.now):
                 return []  # Otherwise slow commits would cause duplicate dispatches.
+            if has_unconfirmed_holder(context):
+                return []
             if self._progress is not None:
                 self._post_notifications.adopt(self._progress)
             due = self._post_notifications.pop_due()

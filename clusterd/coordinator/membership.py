@@ -274,18 +274,18 @@ def _released_session(context: Context, member: Member) -> int:
     """Return the newest session that `member` reports as released; 0 for none."""
     if member.is_witness:
         return member.session  # A witness has no guard and no resources.
-    return _report_of(context, member).released
+    return report_of(context, member).released
 
 
 def has_rebooted(context: Context, member: Member) -> bool:
     """Tell whether `member` has rebooted since its admission."""
-    boot = _report_of(context, member).boot
+    boot = report_of(context, member).boot
     return bool(boot) and machine_boot_id(boot) != machine_boot_id(member.boot)
 
 
 def _forfeited_session(context: Context, member: Member) -> int:
     """Return the newest session that `member` reports as given up."""
-    return _report_of(context, member).forfeited
+    return report_of(context, member).forfeited
 
 
 def release_times(
@@ -414,14 +414,14 @@ def check_runner_restart(context: Context, member: Member) -> Admit | None:
 
 def has_unrecorded_watchdog(context: Context, member: Member) -> bool:
     """Tell whether a member reports more about its watchdog than the log has."""
-    report = _report_of(context, member)
+    report = report_of(context, member)
     if bool(report.watchdog) != bool(member.watchdog):
         return bool(report.watchdog)  # One that loses its watchdog ends its session.
     is_new = report.watchdog_caveat is not None and member.watchdog_caveat is None
     return is_new and context.state.format >= FORMAT_3
 
 
-def _report_of(context: Context, member: Member) -> MembershipMachine | Peer:
+def report_of(context: Context, member: Member) -> MembershipMachine | Peer:
     """Return what a member last reported about itself."""
     membership = context.membership
     own = member.name == context.node
@@ -443,7 +443,7 @@ def fence_online_node(context: Context, action: Action) -> StartFencing | None:
 
 
 def _admit(context: Context, member: Member, boot: str) -> Admit:
-    report = _report_of(context, member)
+    report = report_of(context, member)
     has_caveats = context.state.format >= FORMAT_3
     skips = (
         context.state.format >= FORMAT_4 and report.forfeited < _SKIPPED_SESSIONS_MAX

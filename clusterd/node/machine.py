@@ -9,10 +9,10 @@ from dataclasses import replace
 from typing import ClassVar, assert_never
 
 from clusterd.coordinator import effects as coordinator_effects
-from clusterd.coordinator.evicted_holders import evicted_hosts
 from clusterd.coordinator.machine import CoordinatorMachine
 from clusterd.coordinator.membership import Context, better_leaders, stalled_members
 from clusterd.coordinator.remote_sessions import RemoteSweep
+from clusterd.coordinator.unleased_holders import evicted_hosts
 from clusterd.executor.inputs import (
     AgentExited,
     Noticed,

@@ -333,7 +333,7 @@ class World:
         computer.settings = replace(computer.settings, is_witness=is_witness)
         self.start(name)
 
-    def start(self, name: NodeName) -> None:
+    def start(self, name: NodeName, *, has_runner: bool = True) -> None:
         """Start the daemon of this computer from what its disk has."""
         computer = self.computers[name]
         computer.starts += 1
@@ -352,6 +352,13 @@ class World:
         )
         if not computer.settings.is_witness:
             self._queue.append((name, guard))
+        if has_runner:
+            self.attach_runner(name)
+        self._drain()
+
+    def attach_runner(self, name: NodeName) -> None:
+        """Connect the runner to a daemon that has just started."""
+        computer = self.computers[name]
         finished = tuple(computer.results)
         boot = f"boot-{computer.boots}-{name}"
         attached = RunnerAttached(boot=boot, finished=finished)

@@ -388,3 +388,23 @@ def test_returning_node_does_not_start_beside_a_survivor_that_is_then_evicted(ho
 
     assert "start vip" not in changes(world, holder)
     assert world.holders() == [survivor]
+
+
+@EITHER
+@pytest.mark.parametrize("runner_delay", [0.0, 2.0])
+def test_rebooted_holder_does_not_displace_the_survivor(holder, runner_delay):
+    text = SITE.replace("release: process", "release: process, on-doubt: stop")
+    text = text.replace("  order: [{first: proxies, then: site}]\n", "")
+    world, survivor = pair(text % holder), other(holder)
+    power_off(world, holder)
+    world.run(15.0)
+    forget_calls(world)
+
+    world.start(holder, has_runner=False)
+    world.run(runner_delay)
+    world.attach_runner(holder)
+    world.run(20.0)
+
+    calls = {*changes(world, N1), *changes(world, N2)}
+    assert calls.isdisjoint({"stop vip", "start vip", "stop web", "start web"})
+    assert world.holders() == [survivor]

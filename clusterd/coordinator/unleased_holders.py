@@ -1,14 +1,20 @@
-"""Keep `on-doubt: start` to one holder when a node is evicted although it is heard.
+"""Holders of `on-doubt: start` resources about which the log is out of date.
 
-No lease removes these resources from such a node. They start nowhere else until it is
-readmitted with them, has stopped them (`node.isolation`), or has gone silent.
+No lease removes these resources from a node that is evicted although it is heard. They
+start nowhere else until it is readmitted with them, has stopped them
+(`node.isolation`), or has gone silent.
 See docs/decisions/node-isolated-start.md.
 """
 
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clusterd.coordinator.membership import Context, has_rebooted, is_reachable
+from clusterd.coordinator.membership import (
+    Context,
+    has_rebooted,
+    is_reachable,
+    report_of,
+)
 from clusterd.model.cluster import ClusterState
 from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import Member, MemberState
@@ -45,6 +51,25 @@ def kept_by_evicted(context: Context) -> frozenset[ResourceName]:
     return kept - _running_on(state, online)
 
 
+def has_unconfirmed_holder(context: Context) -> bool:
+    """Tell whether the log shows two holders, of which one may have rebooted.
+
+    A pair cannot evict a node that is off. Until the log has its new boot ID, a plan
+    could stop the only real holder.
+    """
+    state = context.state
+    if not started_without_quorum(state.configuration):
+        return False
+    online = [e for e in state.full_members if e.state is MemberState.ONLINE]
+    return any(
+        _running_on(state, [each])
+        & _running_on(state, [e for e in online if e is not each])
+        for each in online
+        if report_of(context, each).boot != each.boot
+        and _has_just_returned(context, each)
+    )
+
+
 def with_bans(state: ClusterState, tops: frozenset[ResourceName]) -> ClusterState:
     """Return the scheduler's input in which these resources may start nowhere."""
     if not tops:
@@ -60,12 +85,9 @@ def with_bans(state: ClusterState, tops: frozenset[ResourceName]) -> ClusterStat
 
 
 def _keeps(context: Context, member: Member) -> bool:
-    membership = context.membership
-    own = member.name == context.node
-    report = membership if own else membership.peers.get(member.name)
     return (
         is_reachable(context, member)
-        and not report.has_stopped_unleased
+        and not report_of(context, member).has_stopped_unleased
         and not has_rebooted(context, member)
     )
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.remote_placement import may_run_on
-from clusterd.model.resource import Clone, Primitive
+from clusterd.model.resource import Clone, Primitive, Role
 from clusterd.node.machine import NodeMachine
 from clusterd.policy.plan import plan
 from clusterd.sim.checker_set import CheckerSet
@@ -92,6 +92,9 @@ def _resources(
     for top in state.configuration.resources:
         if isinstance(top, Primitive) and top.agent.is_fence:
             continue  # A fence device runs nothing.
+        if top.meta.target_role is Role.STOPPED:
+            # Maintenance may keep it running for now.
+            yield f"a late request has set the target role of {top.name} to stopped"
         remotes = sum(
             may_run_on(state.configuration, state.status, each, top.name)
             for each in scenario.remotes

@@ -47,8 +47,10 @@ class InstanceChecker:
         self._before = self._state = Replicated()
         self._starts: dict[_Place, RunAgent] = {}
         self._instances: dict[_Place, _Instance] = {}
+        self._sent: dict[Restart, list[_Instance]] = {}
+        """The instances that were running when each restart was sent."""
         self._requested: dict[Restart, list[_Instance]] = {}
-        """The instances that were running when each restart was committed."""
+        """Those of them that were still running when it was committed."""
         self._acknowledged: list[Restart] = []
         truth.watch(self._appeared)
 
@@ -69,6 +71,10 @@ class InstanceChecker:
         if (mark := _mark_of(request)) != running.mark:
             text = f"{running} runs with {running.mark}, but its {request.action}"
             raise InvariantError("keeps-its-parameters", f"{text} gets {mark}")
+
+    def restart_sent(self, request: Restart) -> None:
+        """Note a request. Any later start fulfils it, also one without quorum."""
+        self._sent[request] = list(self._instances.values())
 
     def committed(self, command: Command, state: Replicated) -> None:
         """Note a restart request, and the instances that the log may forget."""
@@ -147,7 +153,7 @@ class InstanceChecker:
             is_starting = any(each.operation == "start" for each in pending)
             if name in names and request.node in (None, node) and not is_starting:
                 found.append(instance)
-        return found
+        return [each for each in found if each in self._sent[request]]
 
 
 def _mark_of(request: RunAgent) -> str | None:

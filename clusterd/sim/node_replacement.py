@@ -262,7 +262,7 @@ class NodeReplacement:
                 continue
             if not self._is_member(node, computer.settings.raft_id):
                 self._busy.add(node)
-                self._removed(node)
+                self._remove(node, computer.settings.raft_id)
 
     def join(self, node: NodeName) -> None:
         """Join a new machine of this name, using a new token."""

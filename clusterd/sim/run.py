@@ -156,6 +156,7 @@ class Run:
             self._trace,
             self._checkers.answered,
         )
+        self._workload.on_restart = self._checkers.instances.restart_sent
         self._replacement = NodeReplacement(
             self._loop,
             self._full_members,

@@ -100,6 +100,8 @@ class Workload:
         self.config_history = ConfigHistory()
         self.on_removed: Callable[[NodeName], None] = lambda _: None
         """Called when a random user action has removed a member."""
+        self.on_restart: Callable[[Restart], None] = lambda _: None
+        """Called just before a restart request is sent."""
         self.being_replaced: Collection[NodeName] = ()
         self.configuration = configuration(scenario, self._rng, scenario.format)
         self._balancer: LoadBalancer | None = None
@@ -235,6 +237,7 @@ class Workload:
         request = Restart(
             resource=top.name if top else name, author=f"user-{self._count}"
         )
+        self.on_restart(request)
         self.submit(node, request)
 
     def delete(self, node: NodeName, name: ResourceName) -> None:

@@ -186,3 +186,12 @@ def test_pair_with_a_tiebreaker_or_availability_passes(
 
     assert result.violation is None, "\n".join(result.lines[-60:])
     assert any("isolated:" in each for each in result.lines) == chooses_availability
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [541508, 541586, 541613, 541741])
+def test_pair_with_late_requests_and_plans_passes(seed: int) -> None:
+    """A restart, a configuration, a probe and a removal are committed late."""
+    result = run_scenario(draw(seed, 2))
+
+    assert result.violation is None, "\n".join(result.lines[-60:])

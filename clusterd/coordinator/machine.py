@@ -212,6 +212,7 @@ class CoordinatorMachine:
             self._progress.committed(command.transition)
         if isinstance(command, Intend) and command.operations:
             effects = self._count_refusals(command, context)
+        self._post_notifications.drop_lost(context.state)
         if isinstance(command, Record):
             self._post_notifications.record_results(command.results)
             self._pre_notifications.record_results(command.results)

@@ -10,10 +10,12 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.coordinator.progress import TransitionProgress
+from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
+from clusterd.state.replicated import Replicated
 
 _Instance = tuple[NodeName, InstanceName]
 
@@ -78,7 +80,7 @@ class PostNotifications:
     """
 
     def __init__(self) -> None:
-        self._waiting: list[tuple[Operation, frozenset[str]]] = []
+        self._waiting: list[tuple[Operation, dict[str, NodeName]]] = []
 
     def adopt(self, progress: TransitionProgress) -> None:
         """Keep the unsent post-notifications of a transition that is being aborted."""
@@ -89,10 +91,23 @@ class PostNotifications:
         failed = {each.operation_id for each in results if each.is_failure}
         ended = {each.operation_id for each in results}
         self._waiting = [
-            (operation, waits - ended)
+            (operation, {key: node for key, node in waits.items() if key not in ended})
             for operation, waits in self._waiting
-            if not waits & failed
+            if failed.isdisjoint(waits)
         ]
+
+    def drop_lost(self, state: Replicated) -> None:
+        """Drop the notifications that wait for a node that is no longer online.
+
+        Its result may arrive much later, when their lists and parameters are wrong.
+        """
+        if self._waiting:
+            online = {e.name for e in state.members if e.state is MemberState.ONLINE}
+            self._waiting = [
+                (operation, waits)
+                for operation, waits in self._waiting
+                if online.issuperset(waits.values())
+            ]
 
     def pop_due(self) -> list[Operation]:
         """Remove and return the notifications whose operations have all succeeded."""

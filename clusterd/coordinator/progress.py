@@ -177,13 +177,13 @@ class TransitionProgress:
         self._done.add(action.number)
         return True
 
-    def unsent_post_notifications(self) -> list[tuple[Operation, frozenset[str]]]:
+    def unsent_post_notifications(self) -> list[tuple[Operation, dict[str, NodeName]]]:
         """Return the unsent post-notifications of changes that were dispatched.
 
-        Each comes with the ids of the operations that must succeed first.
+        Each comes with the ids and nodes of the operations that must succeed first.
         """
         in_flight = {each.number: key for key, each in self._dispatched.items()}
-        found: list[tuple[Operation, frozenset[str]]] = []
+        found: list[tuple[Operation, dict[str, NodeName]]] = []
         for action in self._waiting.values():
             operation = action.operation
             if action.kind is not ActionKind.NOTIFY or operation is None:
@@ -193,7 +193,8 @@ class TransitionProgress:
             if not self._failed.isdisjoint(action.after):
                 continue
             if all(each in self._done or each in in_flight for each in action.after):
-                waits = frozenset(in_flight[n] for n in action.after if n in in_flight)
+                keys = (in_flight[n] for n in action.after if n in in_flight)
+                waits = {key: self._dispatched[key].node for key in keys}
                 found.append((operation, waits))
         return found
 

@@ -6,6 +6,7 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.transition import ActionKind
+from clusterd.policy.live.holds import active_holds
 from clusterd.policy.plan import plan
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.scenario import LOAD
@@ -60,6 +61,8 @@ class PlanChecker:
 
 def _differs_only_in(name: str, old: ClusterState, new: ClusterState) -> bool:
     if old.status.attributes == new.status.attributes:
+        return False
+    if list(active_holds(old)) != list(active_holds(new)):
         return False
     same_time = replace(new, index=old.index, now_wall=old.now_wall)
     return _without(name, old) == _without(name, same_time)

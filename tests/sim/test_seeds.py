@@ -8,6 +8,7 @@ import pytest
 from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.scenario import Focus, Theme, draw
+from clusterd.sim.seeds import run_seed
 from clusterd.sim.tiebreaker import StorageKind
 from clusterd.state.formats import FORMAT
 
@@ -189,9 +190,9 @@ def test_pair_with_a_tiebreaker_or_availability_passes(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [541508, 541586, 541613, 541741])
-def test_pair_with_late_requests_and_plans_passes(seed: int) -> None:
-    """A restart, a configuration, a probe and a removal are committed late."""
-    result = run_scenario(draw(seed, 2))
+@pytest.mark.parametrize("seed", [541508, 541586, 541613, 541741, 541802])
+def test_pair_with_a_late_change_passes(seed: int) -> None:
+    """In turn: a restart, a configuration, a probe, a removal and a hold's expiry."""
+    result = run_seed(2, "", seed)
 
     assert result.violation is None, "\n".join(result.lines[-60:])

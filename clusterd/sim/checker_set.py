@@ -93,9 +93,7 @@ class CheckerSet:
                 case SendRemote(to=to, message=View(state=view)):
                     check_view(to, view, machine.state)
                 case RequestPlan():
-                    self._plans.requested(
-                        node.name, effect.state, machine.state.members
-                    )
+                    self._plans.requested(node.name, effect.state)
                 case SendRaft():
                     self._leaders.sent(node.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):
@@ -185,6 +183,7 @@ class CheckerSet:
                 self._exemptions.committed(command, state)
                 self._proof.committed(command)
                 self.instances.committed(command, state)
+                self._plans.committed(command)
                 if isinstance(command, Intend):
                     self._refusals.committed(command, state)
                 self.evictions += isinstance(command, Evict)

@@ -3,13 +3,13 @@
 from dataclasses import dataclass, replace
 
 from clusterd.model.cluster import ClusterState
-from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.transition import ActionKind
 from clusterd.policy.live.holds import active_holds
 from clusterd.policy.plan import plan
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.scenario import LOAD
+from clusterd.state.command import Command, SetAttributes
 
 UNREAD = "temperature"
 """An attribute that no configuration reads."""
@@ -23,8 +23,6 @@ class _Requests:
     """A node's latest request, and how many in a row differed only by an attribute."""
 
     state: ClusterState
-    members: tuple[Member, ...]
-    """A restarted runner changes these and needs a plan, but has the same `state`."""
     for_load: int = 0
     for_unread: int = 0
 
@@ -35,15 +33,19 @@ class PlanChecker:
     def __init__(self) -> None:
         self._requests: dict[NodeName, _Requests] = {}
 
-    def requested(
-        self, node: NodeName, state: ClusterState, members: tuple[Member, ...]
-    ) -> None:
+    def committed(self, command: Command) -> None:
+        """Note a command. Another kind may cause a plan even if it changes nothing."""
+        if not isinstance(command, SetAttributes):
+            for each in self._requests.values():
+                each.for_unread = 0
+
+    def requested(self, node: NodeName, state: ClusterState) -> None:
         """Check a request for a plan. Raises InvariantError."""
         if state.scope is not None and state.scope.is_batch:
             return
-        last = self._requests.get(node, _Requests(state, members))
-        self._requests[node] = new = _Requests(state, members)
-        if last.members == members and _differs_only_in(UNREAD, last.state, state):
+        last = self._requests.get(node, _Requests(state))
+        self._requests[node] = new = _Requests(state)
+        if _differs_only_in(UNREAD, last.state, state):
             new.for_unread = last.for_unread + 1
         elif _differs_only_in(LOAD, last.state, state):
             new.for_load = last.for_load + 1

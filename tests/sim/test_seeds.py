@@ -196,3 +196,8 @@ def test_pair_with_a_late_change_passes(seed: int) -> None:
     result = run_seed(2, "", seed)
 
     assert result.violation is None, "\n".join(result.lines[-60:])
+
+
+@pytest.mark.long
+def test_plans_for_commands_without_effect_are_no_violation() -> None:
+    assert run_seed(3, "", 541351).violation is None

@@ -9,8 +9,8 @@ from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.seeds import scenario_of
 
-SEEDS_MAX = 400
-"""A generous limit: the first seed that catches a mutant varies with the source."""
+SEEDS_MAX = 2000
+"""As for `--mutants`. Most seeds are skipped, and the first catch ends the search."""
 
 
 def _first_conviction(name: str, laws: set[str]) -> RunResult | None:

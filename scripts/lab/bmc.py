@@ -6,19 +6,16 @@ thread outside all hosts executes the requests in order.
 
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 
 from scripts.lab.cluster import Cluster
 from scripts.lab.host import Host
 from scripts.lab.topology import NETWORK
-from scripts.lab.waiting import wait_until
 
 SIMULATOR = Path("/usr/bin/ipmi_sim")
 CHASSIS = Path(__file__).with_name("bmc_chassis")
 USER, PASSWORD = "fencer", "lab-only"
 _POLL_INTERVAL = 0.02
-_EXIT_TIMEOUT = 60.0
 _LAN = """\
 name "{name}"
 set_working_mc 0x20
@@ -78,16 +75,7 @@ class Bmc:
 
     def power_off(self) -> None:
         """Switch the node off; the BMC keeps running and reports that."""
-        if self._node.pid is not None:
-            namespace = Path(f"/proc/{self._node.pid}/ns/pid").readlink()
-            self._node.power_off()
-            # The kernel kills the other processes only when the host's init exits.
-            wait_until(
-                f"the exit of all processes of {self._node.name}",
-                lambda: not _has_processes(namespace),
-                timeout=_EXIT_TIMEOUT,
-                interval=_POLL_INTERVAL,
-            )
+        self._node.power_off()
         self._record("off")
 
     def stop(self) -> None:
@@ -132,13 +120,3 @@ class Bmc:
         new = self._directory / "power.new"
         new.write_text("1" if state == "on" else "0")
         new.replace(self._directory / "power")
-
-
-def _has_processes(namespace: Path) -> bool:
-    """Tell whether a PID namespace has a process that has not exited."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):
-            if (process / "ns/pid").readlink() == namespace:
-                (process / "exe").readlink()  # A zombie has none.
-                return True
-    return False

@@ -11,9 +11,12 @@ import subprocess
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
+
+from scripts.lab.waiting import wait_until
 
 BOOT_SECONDS = 5.0
 
@@ -176,13 +179,21 @@ class Host(Machine):
         self._on_switch("set", port, "up")
 
     def power_off(self) -> None:
-        """Remove the switch ports, then kill all processes."""
+        """Remove the switch ports, then kill all processes and wait for their exit."""
         if self.pid is None:
             return
         self._on_switch("del", self.port)
         if self.second_address:
             self._on_switch("del", self._second_port)
-        self.kill()
+        # While it is open, no new namespace can get the same inode number.
+        with Path(f"/proc/{self.pid}/ns/pid").open("rb") as namespace:
+            self.kill()
+            # The kernel kills the other processes only when PID 1 exits.
+            wait_until(
+                f"the exit of all processes of {self.name}",
+                lambda: not _has_processes(namespace.fileno()),
+                error=LabError,
+            )
 
     def kill(self) -> None:
         """Kill every process of the host and keep its disk."""
@@ -279,6 +290,17 @@ def _needed_in_srv() -> set[str]:
     """Return the entries of /srv that hold this checkout or its Python."""
     paths = (Path(__file__).resolve(), Path(sys.prefix), Path(sys.base_prefix))
     return {path.parts[2] for path in paths if path.parent.is_relative_to("/srv")}
+
+
+def _has_processes(namespace_fd: int) -> bool:
+    """Tell whether a PID namespace has a process that has not exited."""
+    namespace = os.fstat(namespace_fd)
+    for pid in filter(str.isdigit, (each.name for each in Path("/proc").iterdir())):
+        with suppress(OSError):
+            if os.path.samestat(Path(f"/proc/{pid}/ns/pid").stat(), namespace):
+                Path(f"/proc/{pid}/exe").readlink()  # A zombie has none.
+                return True
+    return False
 
 
 def _first_child(pid: int) -> int:

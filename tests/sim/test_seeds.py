@@ -189,7 +189,7 @@ def test_pair_with_a_tiebreaker_or_availability_passes(
     assert any("isolated:" in each for each in result.lines) == chooses_availability
 
 
-@pytest.mark.long
+@pytest.mark.sim
 @pytest.mark.parametrize("seed", [541508, 541586, 541613, 541741, 541802])
 def test_pair_with_a_late_change_passes(seed: int) -> None:
     """In turn: a restart, a configuration, a probe, a removal and a hold's expiry."""
@@ -198,6 +198,6 @@ def test_pair_with_a_late_change_passes(seed: int) -> None:
     assert result.violation is None, "\n".join(result.lines[-60:])
 
 
-@pytest.mark.long
+@pytest.mark.sim
 def test_plans_for_commands_without_effect_are_no_violation() -> None:
     assert run_seed(3, "", 541351).violation is None

@@ -90,6 +90,7 @@ class CoordinatorMachine:
         self._node, self._id_prefix = node, id_prefix
         self._term: int | None = None
         self._in_charge = False
+        self._took_over_at = 0.0
         self._dirty = False
         self._plan_id = 0
         self._planning: int | None = None
@@ -167,7 +168,7 @@ class CoordinatorMachine:
     def applied(self, command: Command, context: Context) -> list[Effect]:
         """Handle a committed command and the resulting state."""
         if isinstance(command, TakeOver) and command.term == self._term:
-            self._in_charge = True
+            self._in_charge, self._took_over_at = True, context.now
             self._wake = context.now  # Its predecessor may be due for eviction.
             self._backoff.take_over(context.state.status, context.now, context.wall)
             self._dirty = True
@@ -490,7 +491,7 @@ class CoordinatorMachine:
                 return []
             if self._progress is not None and self._progress.awaits_commit(context.now):
                 return []  # Otherwise slow commits would cause duplicate dispatches.
-            if has_unconfirmed_holder(context):
+            if has_unconfirmed_holder(context, self._took_over_at):
                 return []
             if self._progress is not None:
                 self._post_notifications.adopt(self._progress)

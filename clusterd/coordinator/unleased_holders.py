@@ -25,6 +25,8 @@ from clusterd.state.replicated import Replicated
 
 _RETURN_LEASES = 3
 """Leases after the first contact in which a node is readmitted, or else stops them."""
+_EVICTION_LEASES = 3
+"""Leases in which a new coordinator evicts a node that is off."""
 
 
 def evicted_hosts(state: Replicated) -> tuple[NodeName, ...]:
@@ -51,11 +53,11 @@ def kept_by_evicted(context: Context) -> frozenset[ResourceName]:
     return kept - _running_on(state, online)
 
 
-def has_unconfirmed_holder(context: Context) -> bool:
-    """Tell whether the log shows two holders, of which one may have rebooted.
+def has_unconfirmed_holder(context: Context, took_over_at: float) -> bool:
+    """Tell whether the log shows two holders, of which one may run nothing.
 
-    A pair cannot evict a node that is off. Until the log has its new boot ID, a plan
-    could stop the only real holder.
+    Without quorum, a node that is off is not evicted. Until the log has its eviction or
+    its new boot ID, a plan could stop the only real holder.
     """
     state = context.state
     if not started_without_quorum(state.configuration):
@@ -65,8 +67,7 @@ def has_unconfirmed_holder(context: Context) -> bool:
         _running_on(state, [each])
         & _running_on(state, [e for e in online if e is not each])
         for each in online
-        if report_of(context, each).boot != each.boot
-        and _has_just_returned(context, each)
+        if _is_unconfirmed(context, each, took_over_at)
     )
 
 
@@ -82,6 +83,13 @@ def with_bans(state: ClusterState, tops: frozenset[ResourceName]) -> ClusterStat
     )
     holds = (*state.status.holds, *bans)
     return replace(state, status=replace(state.status, holds=holds))
+
+
+def _is_unconfirmed(context: Context, member: Member, took_over_at: float) -> bool:
+    if is_reachable(context, member) and (boot := report_of(context, member).boot):
+        return boot != member.boot  # Its readmission is due.
+    # A node that the other voters hear is not evicted, so this wait needs a limit.
+    return context.now - took_over_at < _EVICTION_LEASES * context.timing.lease
 
 
 def _keeps(context: Context, member: Member) -> bool:

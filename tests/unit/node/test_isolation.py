@@ -391,7 +391,7 @@ def test_returning_node_does_not_start_beside_a_survivor_that_is_then_evicted(ho
 
 
 @EITHER
-@pytest.mark.parametrize("runner_delay", [0.0, 2.0])
+@pytest.mark.parametrize("runner_delay", [0.0, 2.0, 12.0])
 def test_rebooted_holder_does_not_displace_the_survivor(holder, runner_delay):
     text = SITE.replace("release: process", "release: process, on-doubt: stop")
     text = text.replace("  order: [{first: proxies, then: site}]\n", "")
@@ -408,3 +408,40 @@ def test_rebooted_holder_does_not_displace_the_survivor(holder, runner_delay):
     calls = {*changes(world, N1), *changes(world, N2)}
     assert calls.isdisjoint({"stop vip", "start vip", "stop web", "start web"})
     assert world.holders() == [survivor]
+
+
+@pytest.mark.parametrize(("holder", "survivor"), [(N1, N2), (N2, N1)])
+@pytest.mark.parametrize("holder_delay", [0.0, 1.0, 10.0])
+def test_quorum_returns_before_the_former_holder(holder, survivor, holder_delay):
+    world = running(THREE + SITE % holder)
+    world.run(10.0)  # An earlier term of n1 must not count towards the limit.
+    power_off(world, holder)
+    power_off(world, N3)
+    world.run(10.0)
+    forget_calls(world)
+
+    world.start(N3)
+    world.run(holder_delay)
+    world.start(holder)
+    world.run(10.0)
+
+    assert set(changes(world, survivor)) <= {"start db", "stop db"}
+    assert world.holders() == [survivor]
+    assert "proxy" in str(changes(world, N3)), "planning has resumed"
+
+
+def test_wait_ends_for_a_holder_that_only_the_coordinator_does_not_hear():
+    world = running(THREE + SITE % N1)
+    world.cut = {N3}
+    world.run(8.0)
+    world.feed(N2, LeadershipRequested())
+    world.passes = lambda one, two, event: (
+        (one, two) != (N1, N2) or isinstance(event, RaftReceived)
+    )
+    world.run(world.timing.loss)
+    assert world.holders() == [N1, N3]
+
+    world.cut = set()
+
+    world.until(lambda: world.holders() == [N1], 3 * world.timing.lease)
+    assert world.leader() == N2

@@ -142,16 +142,42 @@ def test_work_on_a_passing_check_does_not_stop_the_address(cluster):
 
 @pytest.fixture(scope="module")
 def routed(shared):
-    """Follow the BIRD how-to, with the lab's client as the router."""
+    """Follow the BIRD how-to, with the lab's client as the router.
+
+    BGP sessions come up in any order. Here the target of the move is always last.
+    """
     if shutil.which("bird", path="/usr/sbin") is None:
         pytest.skip("needs BIRD (Debian package bird2)")
     hosts = by_name(shared) | {"router": shared.lab.client}
     for each in hosts.values():
         shell(each, START_BIRD)
-    follow(
-        section("route-an-address.md"), hosts, {"routed": lambda: await_route(shared)}
-    )
+    drop_packets(hosts["n2"], [hosts["router"]])
+
+    def refuse_move_then_connect():
+        holder = await_route(shared)
+        move = shared.ctl(holder, "move", "service-ip", "n2", "--yes", check=False)
+        assert move.returncode == 1
+        assert "E-NO-TARGET" in move.stderr
+        assert await_route(shared) is holder
+        accept_packets(hosts["n2"])
+
+    hooks = {
+        "late-session": refuse_move_then_connect,
+        "routed": lambda: await_route(shared),
+    }
+    follow(section("route-an-address.md"), hosts, hooks)
     return shared
+
+
+def drop_packets(host, senders):
+    addresses = ", ".join(each.address for each in senders)
+    chain = "chain ip cut input { type filter hook input priority 0; }"
+    rule = f"rule ip cut input ip saddr {{ {addresses} }} drop"
+    shell(host, f"nft 'add table ip cut; add {chain}; add {rule}'")
+
+
+def accept_packets(host):
+    shell(host, "nft delete table ip cut")
 
 
 def await_route(cluster, *, without=None):
@@ -184,15 +210,12 @@ def test_router_reaches_the_address_after_a_move(routed):
 @pytest.mark.long
 def test_end_of_the_lease_withdraws_the_route(routed):
     holder = await_route(routed)
-    peers = ", ".join(each.address for each in routed.lab.nodes if each is not holder)
-    chain = "chain ip cut input { type filter hook input priority 0; }"
-    rule = f"rule ip cut input ip saddr {{ {peers} }} drop"
 
-    shell(holder, f"nft 'add table ip cut; add {chain}; add {rule}'")
+    drop_packets(holder, [each for each in routed.lab.nodes if each is not holder])
 
     await_route(routed, without=holder)
     assert "Established" in shell(holder, "birdc show protocols uplink")
-    shell(holder, "nft delete table ip cut")
+    accept_packets(holder)
 
 
 @pytest.mark.long

@@ -449,11 +449,15 @@ def test_changes_converge_after_the_cluster_api_was_down(cloud, sites) -> None:
 
 
 def test_load_balancers_survive_power_cuts(cloud, sites) -> None:
-    holder = cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}")
+    name = f"lb-{sites[0].id[:8]}"
+    holder = cloud.holder(cloud.status(), name)
     holder.power_off()
     for site in sites:
         site.await_service()
-    assert cloud.holder(cloud.status(), f"lb-{sites[0].id[:8]}") not in (holder, None)
+    # The address answers before the result of its start is committed.
+    cloud.eventually(
+        "a new holder", lambda: cloud.holder(cloud.status(), name) not in (holder, None)
+    )
     cloud.power_on(holder)
     cloud.await_recovery()
 

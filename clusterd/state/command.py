@@ -51,6 +51,7 @@ class Finalize:
     excludes_format_2: bool = False
     """See `Replicated`."""
     excludes_format_3: bool = False
+    excludes_format_4: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

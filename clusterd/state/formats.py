@@ -37,9 +37,16 @@ FORMAT_3 = 3
 of a running resource through probes and cleanups."""
 FORMAT_4 = 4
 """Adds everything that the format 3 schema fixture does not list."""
-FORMAT = FORMAT_4
+FORMAT_5 = 5
+"""See `model.format_changes`."""
+FORMAT = FORMAT_5
 """The newest format that this version reads and writes."""
-_NEWEST_FORMAT = {"0.1.0": FORMAT_1, "0.2.0": FORMAT_2, "0.3.0": FORMAT_3}
+_NEWEST_FORMAT = {
+    "0.1.0": FORMAT_1,
+    "0.2.0": FORMAT_2,
+    "0.3.0": FORMAT_3,
+    "0.4.0": FORMAT_4,
+}
 """The newest format of each earlier release."""
 _FIRST_NEW_FIELD: dict[type, dict[str, int]] = {
     Properties: {"trust_vm_watchdog": FORMAT_3, "tiebreaker": FORMAT_4},
@@ -69,6 +76,7 @@ def with_format(state: Replicated, number: int) -> Replicated:
         format=number,
         excludes_format_2=number >= FORMAT_3,
         excludes_format_3=number >= FORMAT_4,
+        excludes_format_4=number >= FORMAT_5,
     )
 
 

@@ -114,6 +114,8 @@ class Replicated:
     """The latest times that a node replaced the log without a quorum (format 4)."""
     tiebreaker: TiebreakerRound | None = None
     """Only `SetTiebreaker` changes it, which `node.pair` relies on (format 4)."""
+    excludes_format_4: bool = False
+    """Set from format 5 on, to stop version 0.4.0."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -146,7 +146,7 @@ def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
     """A daemon does not compare formats, and would compute another state."""
     cluster = FinalizingCluster.with_nodes("n1", text="")
     founded = wire.state_to_bytes(cluster.replicated)
-    flags = {"excludes_format_2": release.format >= 3, "excludes_format_3": False}
+    flags = {f"excludes_format_{each}": release.format > each for each in (2, 3, 4)}
     cluster.replicated = replace(cluster.replicated, format=release.format, **flags)
 
     asyncio.run(Lbaas(cluster).send("upgrade-finalize"))

@@ -342,6 +342,7 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
             wall=wall,
             excludes_format_2=True,
             excludes_format_3=True,
+            excludes_format_4=True,
         )
     )
     await _complete_upgrade(context, own)

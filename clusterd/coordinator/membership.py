@@ -11,6 +11,7 @@ from functools import cache
 
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.peers import Peer
+from clusterd.model.format_changes import SKIPPED_SESSIONS_FORMAT
 from clusterd.model.helper import Helper
 from clusterd.model.membership import (
     LEASE_ENDED,
@@ -25,7 +26,7 @@ from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
 from clusterd.safety.timing import Timing, remote_timing
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.held_resources import (
     effective_watchdog,
     held_resources,
@@ -446,7 +447,8 @@ def _admit(context: Context, member: Member, boot: str) -> Admit:
     report = report_of(context, member)
     has_caveats = context.state.format >= FORMAT_3
     skips = (
-        context.state.format >= FORMAT_4 and report.forfeited < _SKIPPED_SESSIONS_MAX
+        context.state.format >= SKIPPED_SESSIONS_FORMAT
+        and report.forfeited < _SKIPPED_SESSIONS_MAX
     )
     return Admit(
         node=member.name,

@@ -16,6 +16,7 @@ from clusterd.coordinator.progress import COMMIT_TIMEOUT
 from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.cluster import ClusterState
+from clusterd.model.format_changes import CONFIRMED_SWITCHOVER_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import promotion_score
@@ -24,7 +25,6 @@ from clusterd.model.status import NodeHistory, Operation
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.state.activity import is_promoted
 from clusterd.state.command import Command, Intend
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.operations import CHANGES
 from clusterd.state.replicated import Replicated
 
@@ -57,7 +57,7 @@ class SwitchoverChecks:
 
     def accepts(self, transition: Transition, state: ClusterState) -> bool:
         """Tell whether the plan for `state` may be executed; otherwise plan again."""
-        if state.log_format < FORMAT_4:
+        if state.log_format < CONFIRMED_SWITCHOVER_FORMAT:
             return True
         demoted = _demoted(transition, state)
         self._confirmed &= {*demoted, *self._raised}

@@ -24,6 +24,7 @@ from clusterd.model.activity import may_be_active, may_be_promoted
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
 from clusterd.model.exclusive import release_in_force, release_of
+from clusterd.model.format_changes import OBSERVED_STOPS_FORMAT
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import Promotion
@@ -33,8 +34,6 @@ from clusterd.model.resource import Clone, Release
 from clusterd.model.result import Outcome
 from clusterd.model.status import NodeHistory, Status
 
-OBSERVED_STOPS_FORMAT = 4
-"""The first log format in which the result of a stop says what is left."""
 STARTS = frozenset({"start", "migrate_from"})
 
 

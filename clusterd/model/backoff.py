@@ -8,6 +8,7 @@ from math import ceil
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import WIDER_RETRIES_FORMAT
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.resource import (
     Clone,
@@ -29,8 +30,6 @@ STABLE_AFTER = 60.0
 """Seconds without a failure that end a streak, in addition to two monitor intervals."""
 DEFAULT_FAILURE_POLICY = (3, 600.0)
 """The `migration-threshold` and `failure-timeout` that the loader fills in."""
-WIDER_RETRIES_FORMAT = 3
-"""The log format from which failed stops and "not configured" are retried too."""
 ON_FAIL_WITHOUT_KILL = frozenset({"ignore", "block"})
 """`on-fail` values that forbid killing the resource after a failed stop."""
 

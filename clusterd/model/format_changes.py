@@ -1,8 +1,100 @@
 """The log format in which each change of behaviour begins.
 
 Compare `state.format` with one of these names. An older log must replay as it did, so
-each docstring says what happens before that format.
+each docstring says what happens before that format. The list is complete from format 4
+on, except for new settings, which are in `state.formats`.
 """
+
+# Format 2, version 0.2.0.
+
+ROLLOUT_FORMAT = 2
+"""A changed clone is restarted in a rollout, which the state records. Before, all its
+instances restarted at once."""
+
+# Format 3, version 0.3.0.
+
+WIDER_RETRIES_FORMAT = 3
+"""Failed stops and "not configured" are retried too. Before, they needed a cleanup."""
+
+# Format 4, version 0.4.0.
+
+PAIR_FORMAT = 4
+"""One of two voters can continue alone: the vote of its partner is suspended, and it
+renews its own lease. Before, the loss of either node ended the leases of both."""
+
+LINEAGE_FORMAT = 4
+"""The state records each takeover, and peers compare these records. Before, diverged
+logs were not detected."""
+
+SKIPPED_SESSIONS_FORMAT = 4
+"""An admission skips the sessions that the node's guard refuses. Before, it began the
+next session, even if the guard had forfeited that in an earlier membership."""
+
+THAW_REPORT_FORMAT = 4
+"""The history records that a node froze its resources and thawed them. Before, only the
+node's own log did."""
+
+POWER_ON_RESULT_FORMAT = 4
+"""The `on` of a reboot is recorded after the fencing has ended. Before, such a result
+was ignored."""
+
+OBSERVED_STOPS_FORMAT = 4
+"""The result of a stop says what is left, and the last primary's release class is the
+observed one. Before, the configuration decided whether a failed stop had killed it."""
+
+MONITOR_EVIDENCE_FORMAT = 4
+"""A monitor that succeeds without a known process changes the release class to `stop`.
+Before, recurring monitors did not check the class."""
+
+RECORDED_KILLS_FORMAT = 4
+"""The state records which resources the cluster has killed. Before, a probe that found
+one of them crashed counted as a failure."""
+
+IGNORED_STOP_BACKOFF_FORMAT = 4
+"""An ignored stop failure continues a streak of failures. Before, it ended the streak,
+and so the pause of a restart loop."""
+
+CONFIRMED_SWITCHOVER_FORMAT = 4
+"""A switchover that promotion scores cause waits for extra monitors. Before, it began
+at once, even on half of an update."""
+
+REJOIN_FORMAT = 4
+"""A forced promotion records the nodes that it overrides, which must not rejoin
+automatically. Before, there was no rejoin and no such record."""
+
+RESTORE_KEEPS_SCORES_FORMAT = 4
+"""A restore keeps the current promotion scores and other attributes of promotable
+clones. Before, it brought back those of the backup."""
+
+PRUNING_FORMAT = 4
+"""The state drops removed resources once they have stopped, and all but the latest
+deletions of secrets. Before, both left records behind."""
+
+SECRET_COMPARISON_FORMAT = 4
+"""The coordinator compares the nodes' values of the secrets in use. Before, it did not
+look for differences."""
+
+HOST_CONDITIONS_FORMAT = 4
+"""A member's health data includes its measured network and disk delays. Before,
+peers did not get them."""
+
+PROJECT_ISOLATION_FORMAT = 4
+"""Pool members from the Octavia provider are checked against their Neutron ports.
+Before, the ports were ignored."""
+
+CONNECTION_CAP_FORMAT = 4
+"""`max-connections` limits each load balancer of the API. Before, there was no cap."""
+
+PROXY_COMPARISON_FORMAT = 4
+"""A load balancer's address moves to a proxy that can serve more pools. Before, proxies
+were not compared."""
+
+PROXY_WORKERS_FORMAT = 4
+"""Proxy statistics include the number of HAProxy workers. Before, it was left out."""
+
+STALE_NAMES_FORMAT = 4
+"""A proxy reports the host names of members that no longer resolve. Before, it did not
+report them."""
 
 # Format 5, version 0.5.0.
 

@@ -111,8 +111,6 @@ def machine_boot_id(boot: str) -> str:
     return boot.partition(".")[0]
 
 
-PAIR_FORMAT = 4
-"""The first log format in which one of two voters outlasts the other."""
 TWO_NODES = (
     "if one of the two nodes fails, the other has no quorum and nothing fails over"
 )

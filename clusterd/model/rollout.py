@@ -10,9 +10,6 @@ from enum import Enum
 
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 
-ROLLOUT_FORMAT = 2
-"""The first log format that can store rollouts."""
-
 
 class RolloutPhase(Enum):
     """What a rollout is doing."""

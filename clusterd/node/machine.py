@@ -25,6 +25,7 @@ from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
+from clusterd.model.format_changes import LINEAGE_FORMAT
 from clusterd.model.helper import Helper
 from clusterd.model.lineage import Lineage, have_forked
 from clusterd.model.membership import MemberState
@@ -125,7 +126,6 @@ from clusterd.state.command import (
     StartFencing,
     single_commands,
 )
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 from clusterd.state.timing import takeover_timing
@@ -276,7 +276,7 @@ class NodeMachine:
     @property
     def lineage(self) -> Lineage | None:
         """What this node tells its peers about its log; None before log format 4."""
-        if self.state.format < FORMAT_4:
+        if self.state.format < LINEAGE_FORMAT:
             return None
         term = self._driver.term if self._live_leader(self._now) else 0
         return Lineage(takeovers=self.state.takeovers, leader_term=term)

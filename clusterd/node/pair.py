@@ -10,6 +10,7 @@ from typing import TypeAlias
 
 from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.membership.machine import MembershipMachine
+from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.random_source import RandomSource
@@ -22,7 +23,6 @@ from clusterd.node.state_machine import StateMachine
 from clusterd.node.tiebreaker import Tiebreaker, TiebreakerOutput
 from clusterd.node.two_node import TwoNodeTakeover, with_eviction, without_vote_of
 from clusterd.state.command import SetTiebreaker, SetVote
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 
@@ -60,7 +60,7 @@ class Pair:
         """Whether no other node can act on the end of this node's lease."""
         return (
             self._driver.is_in_every_majority
-            and self._log.state.format >= FORMAT_4
+            and self._log.state.format >= PAIR_FORMAT
             and self._contested_round() is None
             and not self._has_missed_a_takeover()
         )
@@ -165,7 +165,7 @@ class Pair:
         state = context.state
         partner, own = partner_of(state, self._name), state.member(self._name)
         return (
-            state.format >= FORMAT_4
+            state.format >= PAIR_FORMAT
             and own is not None
             and own.has_vote
             and partner is not None

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 
 from clusterd.membership.heartbeat import Saved
 from clusterd.membership.peak import Peak
+from clusterd.model.format_changes import LINEAGE_FORMAT
 from clusterd.model.lineage import with_takeover
 from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
@@ -37,7 +38,6 @@ from clusterd.raft.reconfiguration import InvalidConfChangeError
 from clusterd.raft.replica import ProposalDroppedError, Role
 from clusterd.safety.lease import Voters
 from clusterd.safety.timing import Timing
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 
 SLOW_WRITE_FRACTION = 0.5
@@ -434,7 +434,7 @@ class RaftDriver:
         """
         index = state.index
         term = self._raft.term + TERM_GAP
-        if state.format >= FORMAT_4:
+        if state.format >= LINEAGE_FORMAT:
             takeovers = with_takeover(state.takeovers, self._settings.raft_id, term)
             state = replace(state, takeovers=takeovers)
         hard_state = HardState(term=term, vote=0, commit=index)

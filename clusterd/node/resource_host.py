@@ -25,6 +25,12 @@ from clusterd.executor.results import result_without_agent
 from clusterd.membership.renewals import Renewals
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.exclusive import release_of, release_setting
+from clusterd.model.format_changes import (
+    MONITOR_EVIDENCE_FORMAT,
+    OBSERVED_STOPS_FORMAT,
+    RECORDED_KILLS_FORMAT,
+    THAW_REPORT_FORMAT,
+)
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState, machine_boot_id
 from clusterd.model.names import ResourceName, history_name
@@ -49,7 +55,7 @@ from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.lease import Voters
 from clusterd.state.command import ReportThaw
-from clusterd.state.formats import FORMAT_2, FORMAT_4
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 
@@ -180,7 +186,7 @@ class ResourceHost:
             if self.lease.is_over(self._now):
                 name = "lease-ended"
                 text = f"stopping the resources that were frozen for {lasted:.1f} s"
-            elif self._paused and self._state().format >= FORMAT_4:
+            elif self._paused and self._state().format >= THAW_REPORT_FORMAT:
                 wall = self.operations.correct_wall_time(self._wall)
                 self._thaw = ReportThaw(node=self._name, seconds=lasted, wall=wall)
         return [LogNote(note=Note(name=name, level=Level.WARNING, text=text))]
@@ -325,8 +331,10 @@ class ResourceHost:
         result = replace(result, finished_wall=at)
         if state.format < FORMAT_2:
             result = replace(result, evidence=None, evidence_detail="")
-        if state.format < FORMAT_4:
-            result = replace(result, leftovers=None, after_kill=False)
+        if state.format < OBSERVED_STOPS_FORMAT:
+            result = replace(result, leftovers=None)
+        if state.format < RECORDED_KILLS_FORMAT:
+            result = replace(result, after_kill=False)
         result = fail_unleased_address(state, result)
         self._submit_result(result, self._now, self._executor.active_count)
 
@@ -361,7 +369,9 @@ class ResourceHost:
         if run.recheck:
             record = None if history is None else history.protection
             is_wanted = record is not None and record.relies_on_known_processes
-            run = replace(run, recheck=is_wanted and state.format >= FORMAT_4)
+            run = replace(
+                run, recheck=is_wanted and state.format >= MONITOR_EVIDENCE_FORMAT
+            )
         primitive = state.configuration.primitive(name)
         if primitive is None:
             return run  # A removed resource keeps its last settings.

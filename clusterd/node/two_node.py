@@ -20,6 +20,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
+from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
@@ -35,7 +36,6 @@ from clusterd.state.command import (
     Release,
     StartFencing,
 )
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.local_view import RECOVER_HINT, TakeoverView
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
@@ -76,7 +76,7 @@ def with_eviction(state: Replicated, partner: NodeName, context: Context) -> Rep
 def without_vote_of(state: Replicated, partner: NodeName) -> Replicated:
     """Return the state in which the partner's vote is suspended."""
     member = state.member(partner)
-    if member is None or not member.has_vote or state.format < FORMAT_4:
+    if member is None or not member.has_vote or state.format < PAIR_FORMAT:
         return state
     return state.with_member(replace(member, has_vote=False, is_vote_suspended=True))
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import RESTORE_KEEPS_SCORES_FORMAT
 from clusterd.model.membership import Member
 from clusterd.model.names import ResourceName
 from clusterd.model.promotion import score_names
@@ -21,7 +22,6 @@ from clusterd.model.user import User
 from clusterd.state.command import ConfirmRestore, Restore
 from clusterd.state.configuration import VERSIONS_KEPT, after_configuration_change
 from clusterd.state.files import keep_used_agents
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
@@ -241,9 +241,9 @@ def _restored_attributes(
     From log format 4, current promotion scores and agents' attributes are kept.
     """
     nodes = {*state.member_positions, *(e.name for e in saved.configuration.nodes)}
-    is_format_4 = state.format >= FORMAT_4
-    stale = set(replication_attributes(saved) if is_format_4 else ())
-    scores = _promotion_scores(state) if is_format_4 else set()
+    keeps_scores = state.format >= RESTORE_KEEPS_SCORES_FORMAT
+    stale = set(replication_attributes(saved) if keeps_scores else ())
+    scores = _promotion_scores(state) if keeps_scores else set()
     added = (
         replace(each, value="standby") if each.kind is AttributeKind.TICKET else each
         for each in saved.status.attributes
@@ -256,7 +256,7 @@ def _restored_attributes(
         if each.kind.ends_with_session
         or each.kind is AttributeKind.TICKET
         or (each.kind.is_per_node and saved.member(each.node) is None)
-        or (is_format_4 and each.writer)
+        or (keeps_scores and each.writer)
         or each.name in scores
     )
     merged = {(e.node, e.name, e.kind.value): e for e in (*added, *kept)}

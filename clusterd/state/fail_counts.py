@@ -16,12 +16,13 @@ from clusterd.model.backoff import (
     retries_enabled,
 )
 from clusterd.model.clone_timeouts import is_clone_timeout, without_last_timeout
+from clusterd.model.format_changes import IGNORED_STOP_BACKOFF_FORMAT
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.result import FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.state.command import Backoff
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -63,7 +64,11 @@ def _has_backoff(
     is_stop = result.operation == "stop"
     if state.format < (FORMAT_3 if is_stop else FORMAT_2):
         return False
-    is_in_streak = state.format >= FORMAT_4 and old is not None and old.streak > 0
+    is_in_streak = (
+        state.format >= IGNORED_STOP_BACKOFF_FORMAT
+        and old is not None
+        and old.streak > 0
+    )
     if is_stop and is_in_streak and is_ignored_stop(state.configuration, result):
         return True  # It must not cancel the pause of a restart loop.
     return is_missing_software(result) or not is_ignored(state.configuration, result)

@@ -3,11 +3,11 @@
 from dataclasses import replace
 
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
+from clusterd.model.format_changes import POWER_ON_RESULT_FORMAT
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Proof
 from clusterd.state.command import EndFencing, Release, StartFencing
 from clusterd.state.configuration import UNCONFIRMED_RESTORE
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.membership import is_releasable, release
 from clusterd.state.replicated import Replicated
@@ -96,7 +96,7 @@ def _is_power_on_result(
 ) -> bool:
     """Tell whether the command reports the `on` of a reboot that has ended."""
     return (
-        state.format >= FORMAT_4
+        state.format >= POWER_ON_RESULT_FORMAT
         and command.session is None
         and fencing.action is FenceAction.REBOOT
         and not fencing.is_pending

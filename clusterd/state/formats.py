@@ -36,7 +36,7 @@ FORMAT_3 = 3
 """Adds everything that the format 2 schema fixture does not list, and keeps the start
 of a running resource through probes and cleanups."""
 FORMAT_4 = 4
-"""Adds everything that the format 3 schema fixture does not list."""
+"""See `model.format_changes` and `format_4_settings`."""
 FORMAT_5 = 5
 """See `model.format_changes`."""
 FORMAT = FORMAT_5

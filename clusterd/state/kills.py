@@ -10,9 +10,9 @@ from dataclasses import replace
 from clusterd.model.activity import may_be_active
 from clusterd.model.backoff import is_refused_probe
 from clusterd.model.exclusive import activating_operation, is_unleased
+from clusterd.model.format_changes import RECORDED_KILLS_FORMAT
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import OperationResult, Outcome
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 
 _STARTS = ("start", "migrate_from")
@@ -62,8 +62,10 @@ def with_killed(
     state: Replicated, node: NodeName, names: Iterable[ResourceName]
 ) -> Replicated:
     """Replace the killed primitives of `node`; unconfigured ones are never probed."""
+    if state.format < RECORDED_KILLS_FORMAT:
+        return state
     kept = tuple(sorted({e for e in names if state.configuration.top_of(e)}))
-    if state.format < FORMAT_4 or kept == state.status.killed.get(node, ()):
+    if kept == state.status.killed.get(node, ()):
         return state
     killed = {**state.status.killed, node: kept}
     if not kept:

@@ -13,6 +13,7 @@ from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL, configured_on_fail
 from clusterd.model.configuration import Configuration
 from clusterd.model.data_loss import track_replicas
 from clusterd.model.exclusive import release_in_force
+from clusterd.model.format_changes import OBSERVED_STOPS_FORMAT, REJOIN_FORMAT
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -26,7 +27,7 @@ from clusterd.model.resource import Clone, Release, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import instance_primitives, is_active, is_promoted
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.hosts import hosts_of
 from clusterd.state.rejoins import release
 from clusterd.state.replicated import Replicated
@@ -49,7 +50,7 @@ def accept_outdated(
     state: Replicated, clone: ResourceName, node: NodeName | None
 ) -> Replicated:
     """Let the scheduler promote a former primary, as an operator has requested."""
-    hosts = hosts_of(state, clone) if state.format >= FORMAT_4 else ()
+    hosts = hosts_of(state, clone) if state.format >= REJOIN_FORMAT else ()
     promotions = tuple(
         replace(
             each,
@@ -118,7 +119,7 @@ def _updated(state: Replicated, clone: Clone) -> Promotion | None:
     last = _with_class(state, clone, last)
     if not _is_healthy(primary := instances[last.node]):
         return _with_crash(state, clone, last)
-    if state.format < FORMAT_4:
+    if state.format < OBSERVED_STOPS_FORMAT:
         ends = all(_ends_by_kill(state.configuration, each) for each in primary)
         last = replace(last, ends_by_kill=ends)
     return replace(
@@ -148,7 +149,7 @@ def _with_crash(state: Replicated, clone: Clone, last: Promotion) -> Promotion:
 
 def _with_class(state: Replicated, clone: Clone, last: Promotion) -> Promotion:
     """Record the last primary's release class; a probe would replace its evidence."""
-    if state.format < FORMAT_4:
+    if state.format < OBSERVED_STOPS_FORMAT:
         return last
     histories = (state.status.of(last.node, each.name) for each in primitives_of(clone))
     known = {is_only_processes(each) for each in histories if each is not None} - {None}

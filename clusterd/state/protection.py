@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.exclusive import activating_operation, release_setting
+from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
@@ -21,7 +22,7 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.activity import is_active
-from clusterd.state.formats import FORMAT_2, FORMAT_4
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, is_managed
@@ -99,7 +100,7 @@ def after_monitor(
     """
     old, member = history.protection, state.member(history.node)
     if (
-        state.format < FORMAT_4
+        state.format < MONITOR_EVIDENCE_FORMAT
         or result.evidence in (None, Release.KERNEL, Release.PROCESS)
         or old is None
         or not old.relies_on_known_processes

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import PRUNING_FORMAT
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.removed import RemovedPrimitive
@@ -12,7 +13,7 @@ from clusterd.model.resource import OperationSpec, Primitive
 from clusterd.model.status import NodeHistory, history_key
 from clusterd.model.stop_plan import direct_prerequisites
 from clusterd.state.attributes import drop_abandoned_attributes
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.replicated import Replicated
 
 
@@ -46,7 +47,7 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
     status, configuration = state.status, state.configuration
     gone = {
         key
-        for key in (keys if state.format >= FORMAT_4 else ())
+        for key in (keys if state.format >= PRUNING_FORMAT else ())
         if (each := status.history.get(key)) is not None
         and configuration.top_of(history_name(each.instance)) is None
         and not (may_be_active(each) or each.pending or each.recurring)

@@ -6,6 +6,7 @@ from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import has_failed_stop, is_refused_probe
 from clusterd.model.exclusive import activating_operation
+from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
@@ -23,7 +24,7 @@ from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuration import finish_moves
 from clusterd.state.fail_counts import clear_count, count_failure, count_success
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.kills import attribute_to_kill, track_kills
 from clusterd.state.protection import after_monitor, after_result
@@ -185,7 +186,7 @@ def _apply_result(
     is_event = _is_event(history, result)
     if result.interval or is_event:
         history = after_monitor(state, history, result)
-    if is_event and not result.is_failure and state.format >= FORMAT_4:
+    if is_event and not result.is_failure and state.format >= MONITOR_EVIDENCE_FORMAT:
         return replace(state, status=state.status.with_history(history))
     if result.interval:
         new = _apply_recurring(history, result)

@@ -5,13 +5,13 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD
+from clusterd.model.format_changes import PRUNING_FORMAT
 from clusterd.model.names import history_name
 from clusterd.model.secrets import SecretRevision, secret_references
 from clusterd.model.status import history_key
 from clusterd.state.command import Audit, CleanUp, Command, Intend, SetSecret
 from clusterd.state.destroy import audit
 from clusterd.state.fail_counts import end_pauses
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.resource_state import parts_of
@@ -52,8 +52,9 @@ def with_revisions(state: Replicated, stamps: Mapping[str, str]) -> Replicated:
             unloaded[key] = tuple(sorted(found))
     secrets = {**state.secrets, **new}
     deletions = sorted((e.index, name) for name, e in secrets.items() if not e.stamp)
-    for _, name in deletions[:-DELETIONS_KEPT] if state.format >= FORMAT_4 else ():
-        del secrets[name]
+    if state.format >= PRUNING_FORMAT:
+        for _, name in deletions[:-DELETIONS_KEPT]:
+            del secrets[name]
     return end_pauses(replace(state, secrets=secrets, unloaded_secrets=unloaded))
 
 

@@ -39,11 +39,12 @@ from clusterd.api.secret_changes import (
 )
 from clusterd.host.secret_files import is_secret_file_name
 from clusterd.model.attribute import AttributeKind
+from clusterd.model.format_changes import RESTORE_KEEPS_SCORES_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.user import Role
 from clusterd.state.backup import Backup, is_empty, replication_attributes, saved_part
 from clusterd.state.command import ConfirmRestore, Restore
-from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_3
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.wire.backup import BACKUP_BYTES, BACKUPS, PART_BYTES
@@ -371,7 +372,8 @@ def _warnings(backup: Backup, after: Replicated, backend: Backend) -> Iterator[s
             "the fence devices may still control the old hosts; correct them before you"
             " confirm"
         )
-    if after.format >= FORMAT_4 and replication_attributes(backup.state):
+    keeps_scores = after.format >= RESTORE_KEEPS_SCORES_FORMAT
+    if keeps_scores and replication_attributes(backup.state):
         yield (
             "promotion scores and other attributes of promotable clones' agents are not"
             " restored, because they may be out of date; the current ones are kept"

@@ -42,9 +42,10 @@ from clusterd.api.secret_changes import commit_secret
 from clusterd.balancing.config_file import secret_uses
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import UUID
+from clusterd.model.format_changes import PROJECT_ISOLATION_FORMAT
 from clusterd.model.user import Role
 from clusterd.net.errors import CertificateError
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.api_records import refuse_over_limit
 
 methods = MethodGroup("Octavia provider driver")
@@ -93,7 +94,7 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
             "statistics": listener_statistics(tree, live),
             "has_holder": live is not None and live["holder"] is not None,
             "watched_addresses": watched_addresses(settings, tree)
-            if state.format >= FORMAT_4
+            if state.format >= PROJECT_ISOLATION_FORMAT
             else [],
         }
 
@@ -149,7 +150,7 @@ async def set_ports(
     port. The result describes, by id, each member that would be refused as a new one.
     """
     known, editor = parse_ports(ports), new_editor(context)
-    if editor.state.format < FORMAT_4:
+    if editor.state.format < PROJECT_ISOLATION_FORMAT:
         return {"members": {}}
     settings = editor.state.configuration.api_settings
     found: dict[str, str] = {}

@@ -30,8 +30,9 @@ from clusterd.api.lbaas.subnets import allot_address
 from clusterd.api.protocol import Exit
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import ApiBalancer
+from clusterd.model.format_changes import CONNECTION_CAP_FORMAT
 from clusterd.model.names import ResourceName
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX, taken_claims
 from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
@@ -263,7 +264,10 @@ class Editor:
             listed = ", ".join(settings.port_texts)
             raise usage_error(f"the API may not use port {port}, only {listed}")
         cap = settings.connection_cap
-        if self.state.format >= FORMAT_4 and (given.get("connection_limit") or 0) > cap:
+        if (
+            self.state.format >= CONNECTION_CAP_FORMAT
+            and (given.get("connection_limit") or 0) > cap
+        ):
             raise usage_error(
                 f"`connection_limit` exceeds the {cap} connections that the operator"
                 " allows a load balancer",

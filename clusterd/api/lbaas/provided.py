@@ -32,8 +32,8 @@ from clusterd.api.lbaas.ownership import (
 from clusterd.api.lbaas.subnets import is_host
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.model.api_balancer import UUID, ApiBalancer
+from clusterd.model.format_changes import PROJECT_ISOLATION_FORMAT
 from clusterd.model.names import ResourceName
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.load_balancers.api_records import OBJECTS_MAX, taken_claims
 from clusterd.state.load_balancers.servers import canonical_ip
 from clusterd.state.replicated import Replicated
@@ -146,7 +146,10 @@ def build(
         changed = changed_attributes(known.get(item.id), item)
         _check_addresses(editor, tree, item, changed)
         editor.check_item(tree, item, changed)
-        if editor.state.format >= FORMAT_4 and (own := ports.get(item.id)) is not None:
+        if (
+            editor.state.format >= PROJECT_ISOLATION_FORMAT
+            and (own := ports.get(item.id)) is not None
+        ):
             admitted.append(admit_member(settings, project, item, changed, own))
     tree = tree.put(*admitted)
     check_tree(tree)

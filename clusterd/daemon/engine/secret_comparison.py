@@ -10,10 +10,10 @@ import secrets
 
 from clusterd.daemon.engine.secret_keeper import INSTALL_TIMEOUT, KeeperEngine
 from clusterd.host.clock import wall_time
+from clusterd.model.format_changes import SECRET_COMPARISON_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.secret_use import nodes_by_value, secret_users
 from clusterd.state.command import SetAttributes
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.views.secrets import difference_report
 from clusterd.wire.peer_calls import SECRET_DIGESTS
@@ -55,7 +55,10 @@ def _has_same_inputs(one: Replicated, other: Replicated) -> bool:
 
 async def _differences(engine: KeeperEngine, state: Replicated) -> dict[str, list[str]]:
     """Return, by secret in use, the nodes that lack its most common value."""
-    if state.coordinator != engine.identity.name or state.format < FORMAT_4:
+    if (
+        state.coordinator != engine.identity.name
+        or state.format < SECRET_COMPARISON_FORMAT
+    ):
         return {}
     if not (used := secret_users(state.configuration)):
         return {}

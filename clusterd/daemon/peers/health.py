@@ -18,13 +18,14 @@ from clusterd.host.secret_files import missing_secrets
 from clusterd.host.task_limit import task_limit
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import HOST_CONDITIONS_FORMAT
 from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
 from clusterd.net.certificate_checks import certificate_ends
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.statistics import LinkStatistics
-from clusterd.state.formats import FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.vitals import Conditions, Vitals
 from clusterd.wire.peer_calls import VITALS, Failure
 
@@ -46,7 +47,7 @@ async def report_vitals(
         vitals = replace(vitals, enabled_units={}, ca_ends_wall=None)
     if engine.state().format < FORMAT_3:
         vitals = replace(vitals, task_limit=None)
-    if engine.state().format < FORMAT_4:
+    if engine.state().format < HOST_CONDITIONS_FORMAT:
         vitals = replace(vitals, conditions=None)
     return vitals
 

@@ -18,12 +18,12 @@ from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.engine.proxies import ProxyCallError
 from clusterd.daemon.paths import Paths
 from clusterd.executor.inputs import AgentExited
+from clusterd.model.format_changes import PROXY_WORKERS_FORMAT
 from clusterd.model.names import InstanceName, history_name
 from clusterd.model.proxy import ProxyProblem
 from clusterd.model.status import Operation
 from clusterd.net.errors import CertificateError
 from clusterd.node.load_balancers.proxy import proxy_call
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.haproxy_reports import (
     Balancer,
     ProxyCheck,
@@ -103,7 +103,9 @@ class ProxyCalls:
             if started is None:
                 return ProxyStatistics(trouble="HAProxy is not running")
             # An older daemon cannot read their number.
-            workers = {"workers": "true"} if state.format >= FORMAT_4 else {}
+            workers = (
+                {"workers": "true"} if state.format >= PROXY_WORKERS_FORMAT else {}
+            )
             try:
                 with self._scratch_directory() as directory:
                     file = Path(directory, "statistics.json")

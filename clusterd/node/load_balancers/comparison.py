@@ -7,9 +7,9 @@ different times on each node. A difference counts only once it has outlasted tha
 from collections.abc import Collection, Mapping
 
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
+from clusterd.model.format_changes import PROXY_COMPARISON_FORMAT
 from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.names import NodeName
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.load_balancers.preference import serves_more
 from clusterd.state.load_balancers.servers import can_serve, iter_servers
 from clusterd.state.replicated import Replicated
@@ -20,8 +20,10 @@ def can_yield(state: Replicated, balancer: LoadBalancer) -> bool:
 
     A shared address may not, because that would interrupt its other users.
     """
+    if state.format < PROXY_COMPARISON_FORMAT:
+        return False
     tops = (state.configuration.top_of(e.resource) for e in balancer.addresses)
-    return state.format >= FORMAT_4 and all(e and e.name == balancer.name for e in tops)
+    return all(e and e.name == balancer.name for e in tops)
 
 
 def is_compared(known: BalancerState, holder: NodeName | None) -> bool:

@@ -10,6 +10,7 @@ from functools import partial
 
 from clusterd.balancing.failures import SERVERS_MAX, unresolved_pools
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
+from clusterd.model.format_changes import STALE_NAMES_FORMAT
 from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.names import NodeName
 from clusterd.model.proxy import ProxySpec, ServerMode
@@ -25,7 +26,7 @@ from clusterd.node.load_balancers.comparison import (
     unserved_pools,
 )
 from clusterd.node.load_balancers.failures import FailureFilter
-from clusterd.state.formats import FORMAT_3, FORMAT_4
+from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
 from clusterd.state.replicated import Replicated
@@ -147,7 +148,8 @@ class ProxySyncer:
             watches_names=watches and balancer.has_host_names,
             watches_checks=watches
             and any(each.check is not None for each in balancer.pools),
-            reports_stale_names=state.format >= FORMAT_4 and balancer.has_host_names,
+            reports_stale_names=state.format >= STALE_NAMES_FORMAT
+            and balancer.has_host_names,
             request=self._requested,
         )
         if goal == old and (self._sync_at is None or now < self._sync_at):

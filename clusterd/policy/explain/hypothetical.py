@@ -10,8 +10,9 @@ from dataclasses import dataclass, replace
 from clusterd.model.cib import Block, Cib
 from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import asks_to_stop
+from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
-from clusterd.model.membership import PAIR_FORMAT, Member, MemberState
+from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import (

@@ -7,13 +7,13 @@ at-most-once check still reads the real results.
 from dataclasses import replace
 
 from clusterd.model.backoff import (
-    WIDER_RETRIES_FORMAT,
     has_failed_stop,
     is_ignored_stop,
     is_unconfigured_probe,
     retries_enabled,
 )
 from clusterd.model.cluster import ClusterState
+from clusterd.model.format_changes import WIDER_RETRIES_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import ExitCode, OperationResult

@@ -3,9 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.model.format_changes import ROLLOUT_FORMAT
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone
-from clusterd.model.rollout import ROLLOUT_FORMAT, OutdatedInstance, primitive_places
+from clusterd.model.rollout import OutdatedInstance, primitive_places
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED
 from clusterd.policy.history.digest import DigestMatch
 from clusterd.policy.live.context import DecisionContext, base_name

@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from clusterd.model.balancer_state import BalancerState, ServingInstance
+from clusterd.model.format_changes import CONNECTION_CAP_FORMAT
 from clusterd.model.load_balancer import Algorithm, LoadBalancer, Pool, PoolMember
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxyServer, ProxySpec, ServerMode
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import indexes_of, instance_key
 from clusterd.state.replicated import Replicated
@@ -77,7 +77,7 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
 def connection_cap(state: Replicated, balancer: LoadBalancer) -> int:
     """Return the cap on a load balancer of the API; 0 if it would use fewer anyway."""
     cap = state.configuration.api_settings.connection_cap
-    if state.format < FORMAT_4 or cap >= balancer.connection_budget:
+    if state.format < CONNECTION_CAP_FORMAT or cap >= balancer.connection_budget:
         return 0
     owned = (each.name for each in state.api_balancers if not each.deleted_address)
     return cap if balancer.name in owned else 0

@@ -7,6 +7,7 @@ the author set, the text bounded, and no field that the sender could choose free
 import math
 
 from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
+from clusterd.model.format_changes import OBSERVED_STOPS_FORMAT, RECORDED_KILLS_FORMAT
 from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, history_name
 from clusterd.model.remote_placement import attribute_refusal
@@ -27,7 +28,6 @@ from clusterd.state.command import (
     SetAttributes,
     SetHold,
 )
-from clusterd.state.formats import FORMAT_4
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply, not_safe
 
@@ -141,7 +141,11 @@ def _rebuild_result(
         reason = reason or "the agent reported a configuration error (exit 6)"
     leftovers = None
     is_stop = operation.operation == "stop"
-    if is_stop and log_format >= FORMAT_4 and claimed.leftovers is not None:
+    if (
+        is_stop
+        and log_format >= OBSERVED_STOPS_FORMAT
+        and claimed.leftovers is not None
+    ):
         named = claimed.leftovers[:LEFTOVERS_MAX]
         leftovers = tuple(_printable(each, _LEFTOVER_TEXT_MAX) for each in named)
     return OperationResult(
@@ -162,7 +166,9 @@ def _rebuild_result(
         evidence=claimed.evidence,
         evidence_detail=_printable(claimed.evidence_detail),
         leftovers=leftovers,
-        after_kill=is_stop and log_format >= FORMAT_4 and claimed.after_kill,
+        after_kill=is_stop
+        and log_format >= RECORDED_KILLS_FORMAT
+        and claimed.after_kill,
     )
 
 

@@ -7,7 +7,6 @@ all hosts until examples/control-plane.yaml serves a client.
 import argparse
 import contextlib
 import shutil
-import subprocess
 import sys
 import tempfile
 from collections import defaultdict
@@ -24,19 +23,11 @@ from tests.bench.idle import OWN_PARTS, SECONDS, observe, processes
 from tests.compat.release import LATEST, released_package
 from tests.lab.debian import clusterd_package
 from tests.lab.howto.debian_cluster import (
-    INSTALL,
     Entry,
     SwitchTraffic,
     debian_hosts,
     use_package,
 )
-
-PRETEND_UNLIMITED = """\
-cd /usr/lib/clusterd/lib/python3*/site-packages/clusterd/host
-echo '_lift_memlock_limit = lambda: True' >>realtime.py
-"""
-"""Makes 0.3.0 lock its memory as under `LimitMEMLOCK=infinity`, where a container
-cannot grant that. Later versions notice that CAP_IPC_LOCK has the same effect."""
 
 
 def main(arguments):
@@ -48,12 +39,12 @@ def main(arguments):
     rows = defaultdict(lambda: defaultdict(list))
     with tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as scratch:
         packages = {
-            "This checkout": (clusterd_package(Path(scratch)), INSTALL),
-            LATEST.version: (released_package(LATEST), _release_installation()),
+            "This checkout": clusterd_package(Path(scratch)),
+            LATEST.version: released_package(LATEST),
         }
         for _ in range(options.n):
-            for name, (package, install) in packages.items():
-                with packaged_cluster(package, install) as rack:
+            for name, package in packages.items():
+                with packaged_cluster(package) as rack:
                     for row, value in _measure(rack, options.starts):
                         rows[row][name].append(value)
     lines = [("", *packages, "Ratio"), ("---",) * 4]
@@ -67,18 +58,12 @@ def _cell(values):
     return f"{median(values):.2f} [{min(values):.2f}..{max(values):.2f}]"
 
 
-def _release_installation():
-    probe = ["prlimit", "--memlock=unlimited", "true"]
-    is_limited = subprocess.run(probe, capture_output=True, check=False).returncode
-    return INSTALL + PRETEND_UNLIMITED if is_limited else INSTALL
-
-
 @contextlib.contextmanager
-def packaged_cluster(package, install=INSTALL):
+def packaged_cluster(package):
     """Yield the rack of an empty cluster with default settings."""
 
     def prepare(rack):
-        use_package(rack, package, install)
+        use_package(rack, package)
         shutil.copytree(ROOT / "examples/api", rack.shared / "image/srv/api")
 
     with (

@@ -12,9 +12,10 @@ from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion, digest_of
 from clusterd.model.membership import MemberKind, Proof, WatchdogCaveat
+from clusterd.model.names import history_name
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
-from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.status import REJOIN, Hold, HoldKind, Move, Operation
 from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import Role, TokenKind, User, UserToken
 from clusterd.policy.plan import plan
@@ -23,6 +24,7 @@ from clusterd.state import command as commands
 from clusterd.state.backup import saved_part
 from clusterd.state.formats import FORMAT
 from clusterd.state.reply import Accepted
+from clusterd.state.secrets import DELETIONS_KEPT
 from tests.fakes.backend import FakeBackend
 from tests.fakes.lbaas import Lbaas
 
@@ -49,6 +51,19 @@ REPLICATED = BALANCED.replace(
     meta: {release: process}
 groups:""",
 ).replace("clones:", "clones:\n  sqls: {resource: sql, promotable: true}")
+REJOINING = REPLICATED.replace(
+    "sql, promotable: true",
+    "sql, promotable: true, synchronous-replicas: 1, rejoin-command: /bin/repair",
+)
+AVAILABLE = BALANCED.replace("shop-1", "shop-2").replace(
+    "groups:",
+    """\
+  cache:
+    agent: clusterd:Dummy
+    operations: {monitor: {interval: 10s}, stop: {on-fail: ignore}}
+  beacon: {agent: clusterd:Dummy, meta: {on-doubt: start}}
+groups:""",
+)
 PASSPHRASE = "sample"  # noqa: S105  # Of the recorded backup file.
 
 
@@ -56,6 +71,8 @@ class RecordingCluster(FakeBackend):
     """Keeps each log entry with the state that follows it."""
 
     log: typing.ClassVar = []
+    crashed: typing.ClassVar = set()
+    """The (node, primitive) pairs whose next operation fails."""
 
     def commit(self, command, request=""):
         """Apply a command and record it."""
@@ -65,10 +82,25 @@ class RecordingCluster(FakeBackend):
         self.log.append((proposal, self.replicated))
         return reply
 
-    def finish(self, operation, code):
+    def finish(self, operation, code, **fields):
         """Record a result of an operation that is pending or recurring."""
-        result = dataclasses.replace(self._result(operation), code=code)
+        result = dataclasses.replace(self._result(operation), code=code, **fields)
         self.commit(commands.Record(results=(result,)))
+
+    def _result(self, operation):
+        """Add what a runner observes of the resources that are only processes."""
+        result = super()._result(operation)
+        name = history_name(operation.instance)
+        if (operation.node, name) in self.crashed:
+            self.crashed.remove((operation.node, name))
+            return dataclasses.replace(result, code=ExitCode.GENERIC_ERROR)
+        if name not in ("sql", "cache"):
+            return result
+        if operation.operation == "start":
+            return dataclasses.replace(result, evidence=Release.PROCESS)
+        if operation.operation == "stop":
+            return dataclasses.replace(result, leftovers=())
+        return result
 
 
 def _operator_commands(wall):
@@ -83,6 +115,7 @@ def _operator_commands(wall):
             author="alice",
             wall=wall,
             excludes_format_2=True,
+            excludes_format_3=True,
         ),
         commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
         commands.SetUser(user=user),
@@ -205,6 +238,112 @@ def _stop_degraded(cluster):
     cluster.settle()
 
 
+def _rejoin_former_primary(cluster):
+    """Repair a crashed primary at the second attempt, then force its promotion."""
+
+    def status():
+        return cluster.replicated.status
+
+    _configure(cluster, REJOINING)
+    cluster.rate("sql", n1=10, n2=5, n3=1, n4=1)
+    assert status().promotion_of("sqls").followers == ("n2", "n3", "n4")
+    (monitor,) = status().of("n1", "sql").recurring.values()
+    cluster.failing.add(("n1", "sql", "stop"))
+    cluster.finish(monitor, ExitCode.PROMOTED_FAILED)
+    cluster.settle()
+    cluster.failing.clear()
+    cluster.running.discard(("n1", "sql"))
+    for code in (ExitCode.GENERIC_ERROR, ExitCode.SUCCESS):
+        repair = Operation(
+            operation_id=f"repair{code.value}",
+            node="n1",
+            instance=monitor.instance,
+            agent=monitor.agent,
+            session=monitor.session,
+            operation=REJOIN,
+            command="/bin/repair",
+            timeout=60.0,
+        )
+        index, wall = cluster.replicated.index, cluster.wall
+        cluster.commit(
+            commands.Intend(operations=(repair,), planned_at=index, wall=wall)
+        )
+        assert status().rejoin_of("sqls", "n1").operation
+        cluster.finish(repair, code)
+    assert status().rejoin_of("sqls", "n1").reason is None
+    move = Move(resource="sqls", node="n1", source="n2", accepts_outdated=True)
+    cluster.commit(commands.StartMove(move=move))
+    assert status().promotion_of("sqls").overridden == ("n2", "n3", "n4")
+    cluster.commit(commands.EndMove(resource="sqls", cause="cancelled"))
+
+
+def _observe_processes(cluster):
+    """Lose track of a process, ignore its failed stop, and report an isolation."""
+    _configure(cluster, AVAILABLE)
+    node = next(node for node, name in sorted(cluster.running) if name == "cache")
+    (monitor,) = cluster.replicated.status.of(node, "cache").recurring.values()
+    cluster.finish(monitor, ExitCode.SUCCESS, evidence=Release.STOP)
+    assert (
+        cluster.replicated.status.of(node, "cache").protection.release is Release.STOP
+    )
+    cluster.failing.add((node, "cache", "stop"))
+    cluster.finish(monitor, ExitCode.GENERIC_ERROR)
+    cluster.settle()
+    cluster.failing.clear()
+    node = next(node for node, name in sorted(cluster.running) if name == "beacon")
+    cluster.commit(commands.ReportIsolation(node=node, seconds=4.0, wall=cluster.wall))
+    assert cluster.replicated.status.of(node, "beacon").reported_at
+    _configure(cluster, BALANCED.replace("shop-1", "shop-2"))
+
+
+def _reboot_by_fencing(cluster):
+    """Record the `on` of a reboot, and a probe that finds what the `off` has killed."""
+    cluster.lose("n3")
+    cluster.commit(
+        commands.StartFencing(
+            target="n3", action=FenceAction.REBOOT, reason="requested"
+        )
+    )
+    fencing, state = cluster.replicated.fencings[-1], FencingState.SUCCEEDED
+    for session in (fencing.session, None):
+        cluster.commit(
+            commands.EndFencing(
+                number=fencing.number, target="n3", session=session, state=state
+            )
+        )
+    assert cluster.replicated.fencings[-1].power_on is state
+    assert "shop" in cluster.replicated.status.killed["n3"]
+    cluster.crashed.add(("n3", "shop"))
+    cluster.come_back("n3")
+    assert not cluster.crashed
+    assert cluster.replicated.status.fail_count("n3", "shop") is None
+
+
+def _format_4_commands(cluster):
+    """Yield the other commands of format 4, and older ones with its new fields."""
+    yield commands.ReportThaw(node="n1", seconds=2.5, wall=cluster.wall)
+    first = TiebreakerRound(
+        token=str(1), agent="ocf:a:B", location="/mnt", voters=(1, 2)
+    )
+    yield commands.SetTiebreaker(round=first)
+    armed = dataclasses.replace(first, is_armed=True)
+    yield commands.SetTiebreaker(round=armed, replaces=first.token)
+    for has_vote in (False, True):
+        yield commands.SetVote(node="n3", has_vote=has_vote, is_temporary=True)
+    for node, fields in (
+        (
+            "n1",
+            {"unserved": ("http",), "yields": ("http",), "stale_names": ("a.example",)},
+        ),
+        ("n2", {"unserved": ()}),
+    ):
+        report = cluster.replicated.balancers["web"].reports[node]
+        report = dataclasses.replace(report, **fields)
+        yield commands.ReportProxy(balancer="web", node=node, report=report)
+    assert cluster.replicated.status.preferred
+    yield commands.Admit(node="n3", boot="again", version=__version__, forfeited=20)
+
+
 def _format_3_commands(cluster):
     """Yield the commands of format 3, and older ones with its new fields."""
     wall = cluster.wall
@@ -260,7 +399,7 @@ def _format_2_commands(cluster):
         saved=saved_part(state),
         fingerprint="",
         base=state.version,
-        secrets={"pem": "4567"},
+        secrets={"pem": "4567"} | {f"s{n}": "" for n in range(DELETIONS_KEPT)},
     )
     yield commands.ConfirmRestore(author="alice", wall=wall)
     for member in cluster.replicated.members:
@@ -306,12 +445,11 @@ def record_history():
     _stop_degraded(cluster)
     for command in _format_3_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command
-    cluster.commit(commands.ReportThaw(node="n1", seconds=2.5, wall=cluster.wall))
-    cluster.commit(commands.ReportIsolation(node="n1", seconds=4.0, wall=cluster.wall))
-    shared = TiebreakerRound(
-        token=str(1), agent="ocf:a:B", location="/mnt", voters=(1, 2)
-    )
-    cluster.commit(commands.SetTiebreaker(round=shared))
+    _rejoin_former_primary(cluster)
+    _observe_processes(cluster)
+    _reboot_by_fencing(cluster)
+    for command in _format_4_commands(cluster):
+        assert isinstance(cluster.commit(command), Accepted), command
     cluster.settle()
     for command in _format_2_commands(cluster):
         assert isinstance(cluster.commit(command), Accepted), command

@@ -66,6 +66,7 @@ CONSTANTS = {
     "peer secret stage prefix": "clusterd.wire.peer_calls:STAGE_SECRET.prefix",
     "peer secret fetch prefix": "clusterd.wire.peer_calls:FETCH_SECRET.prefix",
     "peer secret await prefix": "clusterd.wire.peer_calls:AWAIT_SECRETS.prefix",
+    "peer secret digests prefix": "clusterd.wire.peer_calls:SECRET_DIGESTS.prefix",
     "peer destroy prefix": "clusterd.wire.peer_calls:LEGACY_DESTROY.prefix",
     "peer campaign prefix": "clusterd.wire.peer_calls:CAMPAIGN.prefix",
     "peer cancel prefix": "clusterd.wire.peer_calls:KILL_AGENT.prefix",

@@ -18,11 +18,14 @@ from clusterd.daemon.identity import NodeIdentity, save_identity
 from clusterd.guard.state_file import GuardState, StateFile
 from clusterd.host import guard_protocol, runner_protocol
 from clusterd.host.agent_metadata import load_agent_metadata
+from clusterd.host.footprints import Footprint, Footprints
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.transition_store import TransitionStore
+from clusterd.membership.heartbeat import Renew
 from clusterd.model.transition import Transition
+from clusterd.net.datagrams import sign
 from clusterd.netlink.addresses import Address
 from clusterd.planner.compatibility import LAYOUT_TRAILER
 from clusterd.policy.plan import plan
@@ -71,6 +74,12 @@ def _generic_example(hint, turn, within):
         is_union = typing.get_origin(parts[0]) in (typing.Union, types.UnionType)
         parts = typing.get_args(parts[0]) if is_union else parts[:1]
     return origin(example(each, turn, within) for each in parts)
+
+
+def sample_datagram():
+    """Return a UDP heartbeat that is signed with a fixed ticket."""
+    renew = Renew(sender="n2", session=1, sequence=7, sent_at=1.0, boot="b")
+    return sign(renew, bytes(range(36)), 5)
 
 
 def _write_log(folder, log):
@@ -204,6 +213,8 @@ def main(folder, scratch):
     log, views = record_history()
     _write_backup(folder, log)
     _write_log(folder, log)
+    Footprints(folder).write("footprint", example(Footprint))
+    (folder / "heartbeat.datagram").write_bytes(sample_datagram())
     save_identity(
         folder / "node.json", dataclasses.replace(example(NodeIdentity), timing="fast")
     )

@@ -141,7 +141,7 @@ def _decoded_by(release, entry, snapshot):
     ).splitlines()
 
 
-@pytest.mark.parametrize("release", [SECOND, LATEST], ids=lambda e: e.version)
+@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda e: e.version)
 def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
     """A daemon does not compare formats, and would compute another state."""
     cluster = FinalizingCluster.with_nodes("n1", text="")

@@ -6,6 +6,7 @@ import pytest
 
 from clusterd.cli.backup_file import decrypt_backup
 from clusterd.daemon.identity import load_identity, save_identity
+from clusterd.host.footprints import Footprints
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.cluster import ClusterState
 from clusterd.state.command import ConfirmRestore, Restore
@@ -17,6 +18,7 @@ from tests.compat.history import PASSPHRASE
 from tests.compat.log_format import entry_violations, snapshot_violations
 from tests.compat.release import RELEASES, differences, each_release
 from tests.compat.replay import snapshots, without_prose
+from tests.compat.samples import sample_datagram
 from tests.compat.schema import violations
 from tests.compat.stored_log import stored_entries, stored_snapshot
 from tests.fakes.backend import FakeBackend
@@ -31,7 +33,7 @@ def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
     proposals = [wire.command_from_bytes(each) for each in stored]
 
     kinds = {type(each.command) for each in proposals}
-    assert len(kinds) == {1: 27, 2: 47, 3: 49}[release.format]
+    assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52}[release.format]
     assert [wire.command_to_bytes(each) for each in proposals] == stored
     assert [line for each in stored for line in entry_violations(release, each)] == []
 
@@ -57,6 +59,21 @@ def test_identity_file_keeps_its_fields(release, tmp_path):
 
     written = json.loads((tmp_path / "node.json").read_bytes())
     assert differences(release.fixture("node"), written) == []
+
+
+@pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)
+def test_footprint_keeps_its_fields(release, tmp_path):
+    footprint = Footprints(release.fixtures).read("footprint")
+
+    Footprints(tmp_path).write("footprint", footprint)
+
+    files = (each / "footprint" for each in (release.fixtures, tmp_path))
+    assert differences(*(json.loads(each.read_bytes()) for each in files)) == []
+
+
+@pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)
+def test_udp_heartbeat_encodes_to_the_same_bytes(release):
+    assert sample_datagram() == (release.fixtures / "heartbeat.datagram").read_bytes()
 
 
 @each_release

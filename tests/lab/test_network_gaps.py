@@ -18,7 +18,7 @@ from scripts.lab.switch import paths_among
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
 from scripts.lab.waiting import wait_until
-from tests.compat.release import LATEST, released_package
+from tests.compat.release import THIRD, released_package
 from tests.lab.debian import clusterd_package
 from tests.lab.howto.debian_cluster import debian_cluster
 from tests.lab.howto.page import TIMEOUT, shell
@@ -170,8 +170,11 @@ def site(running):
 
 @pytest.mark.long
 def test_released_daemon_or_guard_never_lets_a_frozen_process_run_again(tmp_path):
-    """The other two nodes run the release. This is first, to have one lab at a time."""
-    packages = {"old": released_package(LATEST), "new": clusterd_package(tmp_path)}
+    """The other two nodes run 0.3.0, which cannot freeze resources.
+
+    This test is first, to have one lab at a time.
+    """
+    packages = {"old": released_package(THIRD), "new": clusterd_package(tmp_path)}
     with running_site(tmp_path / "rack", packages) as site:
         host = site.hosts[1]
 

@@ -175,11 +175,11 @@ def debian_cluster(directory, packages=(), count=3):
         yield DebianCluster(rack, traffic, holders)
 
 
-def use_package(rack, package, install=INSTALL):
+def use_package(rack, package):
     """Have the hosts install a package at their first boot, instead of the checkout."""
     shutil.rmtree(rack.shared / "image/etc/systemd")
     shutil.copy(package, rack.shared / "clusterd.deb")
-    (rack.shared / "install").write_text(install + _AS_ON_DEBIAN)
+    (rack.shared / "install").write_text(INSTALL + _AS_ON_DEBIAN)
 
 
 def upgrade(rack, package):

@@ -311,7 +311,12 @@ def test_takeover_records_the_coordinator(log: Log) -> None:
 
 @pytest.mark.parametrize(
     ("number", "old", "new"),
-    [(2, "0.1.0", "0.2.0"), (3, "0.2.0", "0.3.0"), (4, "0.3.0", "0.4.0")],
+    [
+        (2, "0.1.0", "0.2.0"),
+        (3, "0.2.0", "0.3.0"),
+        (4, "0.3.0", "0.4.0"),
+        (5, "0.4.0", "0.5.0"),
+    ],
 )
 def test_version_that_cannot_read_the_log_may_not_join(number, old, new):
     log = joined(N1)

@@ -23,7 +23,11 @@ from clusterd.coordinator.membership import (
     fence_online_node,
     next_release_time,
 )
-from clusterd.coordinator.notifications import PostNotifications, PreNotifications
+from clusterd.coordinator.notifications import (
+    PreNotifications,
+    UnloggedNotifications,
+    owed_by,
+)
 from clusterd.coordinator.outdated_plans import unconcerned_part
 from clusterd.coordinator.progress import TransitionProgress, decisions_of
 from clusterd.coordinator.refusals import RefusalBackoff
@@ -104,7 +108,7 @@ class CoordinatorMachine:
         self._serial = 0
         self._progress: TransitionProgress | None = None
         self._proposed: dict[tuple[str, str], float] = {}
-        self._post_notifications = PostNotifications()
+        self._unlogged = UnloggedNotifications()
         self._pre_notifications = PreNotifications()
         self._recheck_wall: float | None = None
         self._polled_wall = 0.0
@@ -145,7 +149,7 @@ class CoordinatorMachine:
         self._discards = 0
         self._progress = None
         self._proposed = {}
-        self._post_notifications = PostNotifications()
+        self._unlogged = UnloggedNotifications()
         self._pre_notifications = PreNotifications()
         self._dirty = False
         self._recheck_wall = None
@@ -180,6 +184,7 @@ class CoordinatorMachine:
         is_relevant = properties_of(command).replan is not Replan.NEVER
         if is_relevant and not isinstance(command, Intend | ReportProxy):
             self._refusals.state_changed()
+        self._unlogged.applied(command, context.state)
         self._switchovers.applied(command, context.state)
         effects: list[Effect] = []
         if isinstance(command, Intend) and self._remotes.transitions.is_own(command):
@@ -213,12 +218,8 @@ class CoordinatorMachine:
             self._progress.committed(command.transition)
         if isinstance(command, Intend) and command.operations:
             effects = self._count_refusals(command, context)
-        self._post_notifications.drop_lost(context.state)
         if isinstance(command, Record):
-            self._post_notifications.record_results(command.results)
             self._pre_notifications.record_results(command.results)
-            due = self._post_notifications.pop_due()
-            effects = self._dispatch_unplanned(due, context)
         self._rollouts.applied(command)
         is_idle = self._progress is None and self._planning is None
         self._dirty |= self._rollouts.needs_plan(is_idle=is_idle)
@@ -493,13 +494,9 @@ class CoordinatorMachine:
                 return []  # Otherwise slow commits would cause duplicate dispatches.
             if has_unconfirmed_holder(context, self._took_over_at):
                 return []
-            if self._progress is not None:
-                self._post_notifications.adopt(self._progress)
-            due = self._post_notifications.pop_due()
-            effects = self._dispatch_unplanned(due, context)
             self._progress = None
             self._dirty = False
-            return [*effects, self._plan(context)]
+            return [self._plan(context)]
         if self._progress is None:
             return []
         effects = self._dispatch_ready(self._progress, context)
@@ -528,6 +525,7 @@ class CoordinatorMachine:
         self._planned_from = view
         self._planned_with = self._attributes.state_for_planning(view)
         view = self._switchovers.state_for_planning(self._planned_with)
+        view = self._unlogged.added_to(view)
         self._kept = kept_by_evicted(context)
         view, name = with_bans(view, self._kept), f"{self._term}-{self._plan_id}"
         return Plan(correlation_id=self._plan_id, state=view, transition=name)
@@ -545,8 +543,11 @@ class CoordinatorMachine:
         if is_announced:
             note = _transition_note(progress.name, progress.transition, context.state)
             effects.insert(0, note)
-        if intend.operations or intend.cancels or is_announced:
+        owed = tuple(owed_by(actions, progress, context.state))
+        if intend.operations or intend.cancels or owed or is_announced:
             progress.proposed(context.now)
+            intend = replace(intend, notifications=owed)
+            intend = self._unlogged.withhold(intend, context.state)
             effects.append(Propose(command=intend))
         return effects
 

@@ -1,20 +1,26 @@
 """Keep clone notifications from being repeated or lost when a transition is replaced.
 
-Any change replaces the current plan. Without this tracking, every new plan would repeat
-the pre-notifications, and the post-notifications of the old plan would be lost.
+Any change replaces the current plan. The coordinator remembers the pre-notifications,
+which every new plan would repeat. It commits the post-notifications with the changes
+that they report, so that any later plan finds them (`state.notifications`).
 
 Scheduler rules: ACT-100, ACT-104.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from clusterd.coordinator.progress import TransitionProgress
+from clusterd.model.cluster import ClusterState
+from clusterd.model.format_changes import OWED_RECOVERY_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, history_name
+from clusterd.model.replicas import numbered_name
 from clusterd.model.result import OperationResult
-from clusterd.model.status import Operation
+from clusterd.model.status import Operation, OwedNotification
 from clusterd.model.transition import Action, ActionKind, Transition
+from clusterd.state.command import Command, Intend
+from clusterd.state.notifications import Owed, owed_after
 from clusterd.state.replicated import Replicated
 
 _Instance = tuple[NodeName, InstanceName]
@@ -73,44 +79,88 @@ class PreNotifications:
                 del notification[key]
 
 
-class PostNotifications:
-    """Post-notifications of superseded plans that wait for pending operations.
+def owed_by(
+    actions: list[Action], progress: TransitionProgress, state: Replicated
+) -> Iterator[OwedNotification]:
+    """Yield the post-notifications that the dispatch of `actions` makes owed.
 
-    As in Pacemaker, they are sent even though their transition was aborted.
+    They report only the changes that have begun, because the others may never happen.
     """
+    planned = progress.transition.notifications
+    if not planned or not actions:
+        return
+    begun = progress.begun()
+    members = {each.name: each for each in state.members}
+    fenced = {e.node for e in begun if e.kind is ActionKind.FENCE} & members.keys()
+    released = {e for e in fenced if members[e].state is MemberState.OFFLINE}
+    is_fencing = any(each.kind is ActionKind.FENCE for each in actions)
+    for each in sorted(planned, key=lambda e: e.notification != "post-demote"):
+        if each.node not in members:
+            continue
+        operation = replace(each, session=members[each.node].session)
+        if is_fencing and (nodes := fenced.intersection(each.changed_nodes)):
+            yield OwedNotification(
+                operation=_limited_to(operation, [], nodes),
+                unfenced={node: members[node].session for node in sorted(nodes)},
+            )
+        if _reported_by(each, actions):
+            changes = _reported_by(each, begun)
+            yield OwedNotification(operation=_limited_to(operation, changes, released))
+
+
+def _reported_by(notification: Operation, actions: list[Action]) -> list[Operation]:
+    change = (notification.clone, notification.meta["notify_operation"])
+    operations = (each.operation for each in actions if each.operation is not None)
+    return [each for each in operations if (each.clone, each.operation) == change]
+
+
+def _limited_to(
+    notification: Operation, changes: list[Operation], nodes: set[NodeName]
+) -> Operation:
+    """Return a notification that lists only these changes, and those on `nodes`."""
+    meta = dict(notification.meta)
+    prefix = f"notify_{meta['notify_operation']}"
+    is_unique = bool(notification.identity)
+    changed = {
+        (e.node, numbered_name(e.instance) if is_unique else history_name(e.instance))
+        for e in changes
+    }
+    listed = map(InstanceName, meta[f"{prefix}_resource"].split())
+    kept = {
+        name: node
+        for name, node in zip(listed, notification.changed_nodes, strict=False)
+        if node in nodes or (node, name if is_unique else history_name(name)) in changed
+    }
+    meta[f"{prefix}_resource"] = " ".join(kept) or " "
+    meta[f"{prefix}_uname"] = " ".join(kept.values()) or " "
+    return replace(notification, meta=meta)
+
+
+class UnloggedNotifications:
+    """Keeps the owed notifications in memory while the log format cannot store them."""
 
     def __init__(self) -> None:
-        self._waiting: list[tuple[Operation, dict[str, NodeName]]] = []
+        self._proposed: dict[str, Owed] = {}
+        """Those of the uncommitted dispatch, by its transition."""
+        self._owed: Owed = ()
 
-    def adopt(self, progress: TransitionProgress) -> None:
-        """Keep the unsent post-notifications of a transition that is being aborted."""
-        self._waiting += progress.unsent_post_notifications()
+    def withhold(self, intend: Intend, state: Replicated) -> Intend:
+        """Return a dispatch as the log can store it."""
+        if state.format >= OWED_RECOVERY_FORMAT:
+            return intend
+        self._proposed = {intend.transition: intend.notifications}
+        return replace(intend, notifications=())
 
-    def record_results(self, results: Iterable[OperationResult]) -> None:
-        """Record results, and drop the notifications of failed operations."""
-        failed = {each.operation_id for each in results if each.is_failure}
-        ended = {each.operation_id for each in results}
-        self._waiting = [
-            (operation, {key: node for key, node in waits.items() if key not in ended})
-            for operation, waits in self._waiting
-            if failed.isdisjoint(waits)
-        ]
+    def applied(self, command: Command, state: Replicated) -> None:
+        """Update the notifications as the replicated state would."""
+        if isinstance(command, Intend):
+            withheld = self._proposed.pop(command.transition, ())
+            command = replace(command, notifications=withheld)
+        self._owed = owed_after(self._owed, state, command)
 
-    def drop_lost(self, state: Replicated) -> None:
-        """Drop the notifications that wait for a node that is no longer online.
-
-        Its result may arrive much later, when their lists and parameters are wrong.
-        """
-        if self._waiting:
-            online = {e.name for e in state.members if e.state is MemberState.ONLINE}
-            self._waiting = [
-                (operation, waits)
-                for operation, waits in self._waiting
-                if online.issuperset(waits.values())
-            ]
-
-    def pop_due(self) -> list[Operation]:
-        """Remove and return the notifications whose operations have all succeeded."""
-        due = [operation for operation, waits in self._waiting if not waits]
-        self._waiting = [each for each in self._waiting if each[1]]
-        return due
+    def added_to(self, view: ClusterState) -> ClusterState:
+        """Return the input of a plan with these notifications."""
+        if not self._owed:
+            return view
+        owed = (*self._owed, *view.status.notifications)
+        return replace(view, status=replace(view.status, notifications=owed))

@@ -266,6 +266,12 @@ def _status_changes(
     rejoins = ({(e.clone, e.node): e for e in s.rejoins} for s in both)
     for name, _ in _differing(*rejoins):
         yield Change(_top(before, name), None)
+    owed = (
+        {(e.clone, e.change, e.operation.node): e for e in s.notifications}
+        for s in both
+    )
+    for clone, *_ in _differing(*owed):
+        yield Change(_top(before, clone), None)
     if _other_fields(old) != _other_fields(new):
         yield Change(None, None)
 
@@ -283,6 +289,7 @@ def _other_fields(status: Status) -> Status:
         removed=(),
         promotions=(),
         rejoins=(),
+        notifications=(),
         killed={},  # No plan reads it.
     )
 

@@ -40,7 +40,6 @@ class TransitionProgress:
         self._dispatched: dict[str, Action] = {}
         self._fencing: dict[NodeName, Action] = {}
         self._done: set[int] = set()
-        self._failed: set[int] = set()
         self._is_announced = False
         self._uncommitted = 0
         """The number of proposed dispatches that are not yet committed."""
@@ -177,26 +176,9 @@ class TransitionProgress:
         self._done.add(action.number)
         return True
 
-    def unsent_post_notifications(self) -> list[tuple[Operation, dict[str, NodeName]]]:
-        """Return the unsent post-notifications of changes that were dispatched.
-
-        Each comes with the ids and nodes of the operations that must succeed first.
-        """
-        in_flight = {each.number: key for key, each in self._dispatched.items()}
-        found: list[tuple[Operation, dict[str, NodeName]]] = []
-        for action in self._waiting.values():
-            operation = action.operation
-            if action.kind is not ActionKind.NOTIFY or operation is None:
-                continue
-            if operation.meta.get("notify_type") != "post":
-                continue
-            if not self._failed.isdisjoint(action.after):
-                continue
-            if all(each in self._done or each in in_flight for each in action.after):
-                keys = (in_flight[n] for n in action.after if n in in_flight)
-                waits = {key: self._dispatched[key].node for key in keys}
-                found.append((operation, waits))
-        return found
+    def begun(self) -> list[Action]:
+        """Return the actions that have been dispatched, finished or not."""
+        return [e for e in self.transition.actions if e.number not in self._waiting]
 
     def record_result(self, result: OperationResult) -> bool:
         """Record a result; tell whether the plan expected it."""
@@ -204,16 +186,14 @@ class TransitionProgress:
         if action is None:
             return not result.is_failure and bool(result.interval)
         self._done.add(action.number)
-        fits = _is_expected(action, result)
-        if not fits:
-            self._failed.add(action.number)
-        return fits
+        return _is_expected(action, result)
 
 
 def _is_expected(action: Action, result: OperationResult) -> bool:
     """Tell whether a result lets the plan continue."""
     if action.kind is ActionKind.NOTIFY:
-        return True  # The exit code of a notification is ignored.
+        # The exit code of a notification is ignored.
+        return not action.is_owed and not result.was_interrupted
     if result.outcome is not Outcome.DONE:
         return False
     if action.kind is ActionKind.PROBE:

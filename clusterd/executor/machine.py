@@ -194,7 +194,9 @@ class ExecutorMachine:
         if queue is None:
             return
         self._touch(queue)
-        if not operation.command:
+        if operation.notification and operation.operation_id in self._running:
+            return  # Killing it could leave the service half reconfigured.
+        if not operation.command and not operation.notification:
             key = monitor_key(operation.operation, operation.interval)
             self._end_recurring(queue, key)
         elif (job := queue.remove(operation.operation_id)) is not None:

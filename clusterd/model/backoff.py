@@ -15,6 +15,7 @@ from clusterd.model.resource import (
     Meta,
     OnFail,
     OperationSpec,
+    Role,
     Ruled,
     primitives_of,
 )
@@ -253,6 +254,30 @@ def is_ignored(configuration: Configuration, result: OperationResult) -> bool:
     """Tell whether `on-fail` keeps a failure from causing a restart."""
     values = on_fail_values(configuration, history_name(result.instance), result)
     return bool(values) and values <= {OnFail.IGNORE.value, OnFail.BLOCK.value}
+
+
+def is_ended_by_demote(configuration: Configuration, failure: OperationResult) -> bool:
+    """Tell whether the instance needs no stop after this failure and a demote."""
+    if failure.was_interrupted or failure.operation == "stop":
+        return True  # The scheduler does not recover from these by a restart.
+    primitive = configuration.primitive(history_name(failure.instance))
+    spec = primitive and primitive.spec_of(failure.operation, failure.interval)
+    values = configured_on_fail(configuration, [spec] if spec else [])
+    if spec and spec.on_fail:
+        values = frozenset({spec.on_fail.value})
+    is_promoted_monitor = bool(spec and spec.interval and spec.role is Role.PROMOTED)
+    may_demote = failure.operation == "promote" or is_promoted_monitor  # HIS-61
+    return OnFail.IGNORE.value in values or (
+        may_demote and OnFail.DEMOTE.value in values
+    )
+
+
+def describe_pause(count: FailCount) -> str:
+    """Return why a start has to wait for the end of a pause."""
+    return (
+        f"the start of {history_name(count.instance)} on {count.node} is delayed by"
+        f" {count.pause:g} s after repeated failures"
+    )
 
 
 def is_ignored_stop(configuration: Configuration, stop: OperationResult) -> bool:

@@ -100,7 +100,8 @@ report them."""
 
 OWED_RECOVERY_FORMAT = 5
 """The state records the stop that a failed instance still needs, the post-notifications
-that are due, and failed notifications. Before, a new plan could drop them."""
+that are owed, and failed notifications and promotions. Before, a demote ended a
+failure, and only the coordinator knew of the post-notifications."""
 
 FAILED_STOP_FORMAT = 5
 """A failed stop is remembered until a stop succeeds, the machine reboots or an operator

@@ -103,6 +103,11 @@ class OperationResult:
         return self.is_failure and is_soft and not is_lost
 
     @property
+    def was_interrupted(self) -> bool:
+        """Tell whether it was cancelled or lost, so the agent may not have run."""
+        return self.outcome in (Outcome.CANCELLED, Outcome.LOST)
+
+    @property
     def is_degraded(self) -> bool:
         """Tell whether the agent reported that the resource runs, but not well."""
         return self.code in (ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED)
@@ -142,3 +147,5 @@ class FailCount:
     """The failures of the streak that followed a successful start."""
     pause: float = 0.0
     """The length in seconds of the current pause; 0 when it is over."""
+    failed_promotions: int = 0
+    """The promotions that have failed since the last successful one (log format 5)."""

@@ -151,6 +151,19 @@ class Operation:
         return self.meta.get("clone_name", "")
 
     @property
+    def notification(self) -> str:
+        """The kind of a notification, such as `post-promote`; otherwise empty."""
+        if self.operation != "notify":
+            return ""
+        return f"{self.meta.get('notify_type')}-{self.meta.get('notify_operation')}"
+
+    @property
+    def changed_nodes(self) -> list[NodeName]:
+        """The nodes of the instances whose change a notification reports."""
+        names = self.meta.get(f"notify_{self.meta.get('notify_operation')}_uname", "")
+        return [NodeName(each) for each in names.split()]
+
+    @property
     def clone_meta(self) -> dict[str, str]:
         """The meta attributes that describe the instance's clone."""
         return {name: self.meta[name] for name in _CLONE_META if name in self.meta}
@@ -162,6 +175,26 @@ class Operation:
             return {}
         names = ("globally_unique", "clone", "clone_max", "clone_node_max")
         return {name: self.meta[name] for name in names if name in self.meta}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OwedNotification:
+    """A post-notification for one clone instance, about a change that has begun."""
+
+    operation: Operation
+    """It has the ID of its latest dispatch, and none before."""
+    unfenced: Mapping[NodeName, int] = field(default_factory=dict)
+    """If fencing makes the change: the sessions of the nodes not yet released."""
+
+    @property
+    def clone(self) -> str:
+        """The name of the clone."""
+        return self.operation.clone
+
+    @property
+    def change(self) -> str:
+        """The operation that it reports: start, stop, promote or demote."""
+        return self.operation.meta["notify_operation"]
 
 
 RESTART_ASKED = "restart-asked"
@@ -183,6 +216,7 @@ class NodeHistory:
     supplies the agent, parameters and name for all operations on the running instance.
 
     `failure`: the current failure. A later successful start, stop or probe clears it.
+    A demote clears it only if the recovery needs no stop (log format 5).
 
     `last_failure`: the latest failure, kept until cleanup or expiry for display and for
     hard and fatal exit codes.
@@ -211,6 +245,11 @@ class NodeHistory:
     The next reload, start, stop or cleanup clears it."""
     reported_at: int = 0
     """The log index of the `ReportIsolation` that has set `started` (log format 4)."""
+    failed_notifications: Mapping[str, OperationResult] = field(default_factory=dict)
+    """By `Operation.notification`. A stop, a cleanup or a successful notification of
+    the same kind clears one (log format 5)."""
+    demoted_for: str = ""
+    """The operation ID of a `failure` that has outlasted a demote (log format 5)."""
 
     @property
     def needs_probe(self) -> bool:
@@ -279,6 +318,8 @@ class Status:
     preferred: Mapping[ResourceName, tuple[NodeName, ...]] = field(default_factory=dict)
     """The nodes that a load balancer's address prefers, while a proxy elsewhere cannot
     serve a pool (log format 4)."""
+    notifications: tuple[OwedNotification, ...] = ()
+    """The oldest first (log format 5)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

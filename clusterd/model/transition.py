@@ -53,6 +53,8 @@ class Action:
     operation: Operation | None = None
     after: tuple[int, ...] = ()
     reasons: tuple[Reason, ...] = ()
+    is_owed: bool = False
+    """It completes an earlier transition. What follows it is left to the next plan."""
 
 
 class Verb(Enum):
@@ -109,3 +111,5 @@ class Transition:
     """With a `Scope`: the remote members that a clone's rollout can update."""
     represented: int = 0
     """The number of omitted remote members that would change like those shown."""
+    notifications: tuple[Operation, ...] = ()
+    """The post-notifications that become owed when the changes are dispatched."""

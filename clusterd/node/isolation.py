@@ -245,7 +245,8 @@ class Isolation:
     def _begin(self, context: Context, *, is_cut_off: bool) -> list[Effect]:
         node, boot = context.node, context.membership.boot
         self.state = isolated_state(context.state, node, boot, context.wall)
-        self._inbox, self._since = OperationInbox(node), context.now
+        self._inbox = OperationInbox(node, is_isolated=True)
+        self._since = context.now
         self._inbox.take_ready(self.state, lease_valid=False)  # Nothing to adopt.
         self._is_reported, self._report = False, None
         return [_CUT_OFF_NOTE] * is_cut_off + self._lead(is_probing=True)

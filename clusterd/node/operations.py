@@ -28,8 +28,11 @@ ExecutorCommand = Begin | Cancel | Recorded | Adopt
 class OperationInbox:
     """Collects this node's operations from applied entries until they can run."""
 
-    def __init__(self, node: NodeName) -> None:
-        self._node = node
+    def __init__(self, node: NodeName, *, is_isolated: bool = False) -> None:
+        """`is_isolated`: the operations come from a private state, without a lease."""
+        self._node, self._is_isolated = node, is_isolated
+        self._notifications: list[Operation] = []
+        """The unfinished notifications passed to the executor."""
         self._admission = (0, "")
         """The session and boot ID in the state."""
         self._recurring: dict[str, dict[tuple[str, float], Operation]] = {}
@@ -144,12 +147,12 @@ class OperationInbox:
         for each in candidates:
             if not isinstance(each, Operation):
                 found.append(each)
-            elif not state.status.is_scheduled(each):
+            elif not _is_wanted(state, each):
                 continue
             elif not is_admitted:
                 self._waiting.append(each)
                 self._needs_admission = True
-            elif not lease_valid and _needs_lease(state, each):
+            elif not lease_valid and self._waits_for_lease(state, each):
                 self._waiting.append(each)
                 self._needs_lease = True
             elif must_wait is not None and must_wait(each):
@@ -159,10 +162,28 @@ class OperationInbox:
                 self._remember(each)
         return found
 
+    def cancel_notifications(
+        self, state: Replicated, *, is_lease_over: bool
+    ) -> list[Cancel]:
+        """Cancel the notifications that the cluster no longer waits for."""
+        known = self._notifications
+        self._notifications = [
+            each for each in known if not is_lease_over and _is_wanted(state, each)
+        ]
+        return [Cancel(operation=e) for e in known if e not in self._notifications]
+
+    def _waits_for_lease(self, state: Replicated, operation: Operation) -> bool:
+        # Without a lease, this node may be replaying entries from before its eviction.
+        if operation.notification:
+            return not self._is_isolated
+        return _needs_lease(state, operation)
+
     def _remember(self, operation: Operation) -> None:
         name = history_name(operation.instance)
         if operation.command:
             self._commands.append(operation)
+        elif operation.notification and not self._is_isolated:
+            self._notifications.append(operation)
         elif operation.interval:
             self._recurring.setdefault(name, {})[
                 operation.operation, operation.interval
@@ -203,7 +224,7 @@ class OperationInbox:
         pending += commands
         for each in (*recurring, *commands):
             self._remember(each)
-        self._waiting = [each for each in pending if _needs_lease(state, each)]
+        self._waiting = [each for each in pending if self._waits_for_lease(state, each)]
         self._needs_lease = bool(self._waiting)
         if must_wait is not None:
             others = [each for each in pending if each not in self._waiting]
@@ -225,6 +246,15 @@ def _scheduled(state: Replicated, node: NodeName) -> dict[str, Operation]:
         for each in (*history.pending, *history.recurring.values())
     )
     return {e.operation_id: e for e in (*own, *state.status.rejoin_operations(node))}
+
+
+def _is_wanted(state: Replicated, operation: Operation) -> bool:
+    """Tell whether it is scheduled; an eviction outdates a node's notifications."""
+    if operation.notification:
+        member = state.member(operation.node)
+        if member is None or member.state is not MemberState.ONLINE:
+            return False
+    return state.status.is_scheduled(operation)
 
 
 def _needs_lease(state: Replicated, operation: Operation) -> bool:

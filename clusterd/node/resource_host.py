@@ -166,6 +166,10 @@ class ResourceHost:
         self._renewals.forfeited = self.lease.forfeited
         self._renewals.released = self.lease.released
         effects: list[Effect] = [*notes, *holds, *self._log_freeze()]
+        for each in self.operations.cancel_notifications(
+            self._state(), is_lease_over=self.lease.is_over(self._now)
+        ):
+            effects += self.feed_executor(each)
         if (paused := self.lease.paused) != self._paused:
             self._paused = paused
             effects += self.feed_executor(Pause(resources=paused))

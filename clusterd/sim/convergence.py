@@ -73,6 +73,8 @@ def _operations(state: Replicated) -> Iterator[str]:
     for history in state.status.history.values():
         for each in history.pending:
             yield f"{each.operation} of {each.instance} on {each.node} is pending"
+    for each in (e.operation for e in state.status.notifications if not e.unfenced):
+        yield f"{each.instance} on {each.node} is still owed a {each.notification}"
     for move in state.status.moves:
         yield f"{move.resource} is still being moved"
 

@@ -21,6 +21,7 @@ from clusterd.state.formats import finalize
 from clusterd.state.isolation import report_isolation
 from clusterd.state.load_balancers.commands import report_proxy, set_drain
 from clusterd.state.load_balancers.update import update_balancers
+from clusterd.state.notifications import track_notifications
 from clusterd.state.operations import intend
 from clusterd.state.pair import set_tiebreaker
 from clusterd.state.promotions import track_promotions
@@ -55,6 +56,7 @@ def apply(
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
     changed = track_rejoins(track_promotions(changed))
+    changed = track_notifications(changed, proposal.command)
     changed = update_balancers(state, changed, proposal.command)
     changed = complete_timing_change(changed, proposal.command)
     changed = update_unloaded(changed, proposal.command)

@@ -20,7 +20,7 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
-from clusterd.model.status import Hold, HoldKind, Move, Operation
+from clusterd.model.status import Hold, HoldKind, Move, Operation, OwedNotification
 from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import User, UserToken
 from clusterd.safety.timing import Timing
@@ -164,6 +164,8 @@ class Intend:
     summary: tuple[str, ...] = ()
     wall: float = 0.0
     decisions: tuple[Decision, ...] = ()
+    notifications: tuple[OwedNotification, ...] = ()
+    """What these operations, or the fencing of a node, will owe (log format 5)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -73,6 +73,7 @@ ProblemKind = Literal[
     "earlier-failure",
     "restart-loop",
     "reload-failed",
+    "notification-failed",
     "secret-not-loaded",
     "no-failover",
     "replica-unpromotable",

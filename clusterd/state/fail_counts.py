@@ -16,7 +16,10 @@ from clusterd.model.backoff import (
     retries_enabled,
 )
 from clusterd.model.clone_timeouts import is_clone_timeout, without_last_timeout
-from clusterd.model.format_changes import IGNORED_STOP_BACKOFF_FORMAT
+from clusterd.model.format_changes import (
+    IGNORED_STOP_BACKOFF_FORMAT,
+    OWED_RECOVERY_FORMAT,
+)
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.result import FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
@@ -44,6 +47,9 @@ def count_failure(
         count=INFINITY if is_fatal else min(INFINITY, count),
         last_wall=result.finished_wall,
     )
+    if state.format >= OWED_RECOVERY_FORMAT:
+        earlier = old.failed_promotions if old else 0
+        new = replace(new, failed_promotions=earlier + (result.operation == "promote"))
     if _has_backoff(state, result, old):
         streak = (old.streak if old else 0) + 1
         was_running = result.operation not in ("start", "stop") and not result.is_probe
@@ -96,6 +102,9 @@ def count_success(
     """Take back a failure that `result` shows to be over without any recovery."""
     name, failure = history_name(result.instance), before.failure
     old = state.status.fail_count(result.node, name)
+    is_promoted = result.operation == "promote" and not result.was_interrupted
+    if is_promoted and old is not None and old.failed_promotions:
+        return _with_count(state, result.node, name, replace(old, failed_promotions=0))
     is_answered = result.is_probe and result.outcome is Outcome.DONE
     was_missing = is_refused_probe(before.last_failure, state.format)
     if state.format >= FORMAT_2 and is_answered and was_missing:

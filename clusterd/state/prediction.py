@@ -34,11 +34,12 @@ def state_after(state: Replicated, transition: Transition) -> Replicated:
             state = _succeed(state, operation)
     for action in transition.actions:
         state = _execute(state, action)
+    state = state_after_notifications(state)
     return replace(track_promotions(state), index=state.index + 1)
 
 
 def state_after_notifications(state: Replicated) -> Replicated:
-    """Return the state after the pending clone notifications, whatever their results.
+    """Return the state after the pending and the owed clone notifications.
 
     Until then, a plan leaves out the actions of their clones.
     """
@@ -46,7 +47,7 @@ def state_after_notifications(state: Replicated) -> Replicated:
         for operation in history.pending:
             if operation.operation == NOTIFY:
                 state = _succeed(state, operation)
-    return state
+    return replace(state, status=replace(state.status, notifications=()))
 
 
 def _execute(state: Replicated, action: Action) -> Replicated:

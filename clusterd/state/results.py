@@ -4,9 +4,9 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.agent import RELOAD
-from clusterd.model.backoff import has_failed_stop, is_refused_probe
+from clusterd.model.backoff import has_failed_stop, is_ended_by_demote, is_refused_probe
 from clusterd.model.exclusive import activating_operation
-from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT
+from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT, OWED_RECOVERY_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
@@ -27,6 +27,7 @@ from clusterd.state.fail_counts import clear_count, count_failure, count_success
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.kills import attribute_to_kill, track_kills
+from clusterd.state.notifications import record_notification
 from clusterd.state.protection import after_monitor, after_result
 from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.removed import forget_stopped
@@ -36,7 +37,7 @@ from clusterd.state.resource_state import parts_of
 from clusterd.state.restart import keep_request
 
 NOTIFY = "notify"
-"""The clone notification action, whose result never changes the state."""
+"""The clone notification action, whose result never causes a recovery."""
 _CANNOT_PROBE = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
 _SETS_PARAMETERS = frozenset({"start", "migrate_from", "monitor"})
 """Operations whose result establishes the parameters in use."""
@@ -197,9 +198,13 @@ def _apply_result(
         new = _apply_one_off(history, result)
         if state.format >= FORMAT_3:
             new = _keep_start(history, new, result)
+        if (failure := history.failure) and _still_needs_stop(state, failure, result):
+            new = replace(new, failure=failure, demoted_for=failure.operation_id)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
     state = replace(state, status=state.status.with_history(new))
+    if result.operation == NOTIFY and (operation := _pending(history, result)):
+        state = record_notification(state, new, operation, result)
     if _is_same_failure(history, result):
         return state
     if _is_found_killed(result):
@@ -216,6 +221,18 @@ def _apply_result(
         if is_repeat:
             return state  # Repeated probes would crowd out the rest of the history.
     return _record_history(state, history, result)
+
+
+def _still_needs_stop(
+    state: Replicated, failure: OperationResult, result: OperationResult
+) -> bool:
+    """Tell whether a successful demote is only the first step of a recovery."""
+    return (
+        state.format >= OWED_RECOVERY_FORMAT
+        and result.operation == "demote"
+        and not result.is_failure
+        and not is_ended_by_demote(state.configuration, failure)
+    )
 
 
 def _apply_refused_reload(
@@ -276,11 +293,11 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
         return replace(new, failure=result, last_failure=result)
     if result.operation == RELOAD:
         return after_reload(history, result)
-    new = replace(new, failure=None)
+    new = replace(new, failure=None, demoted_for="")
     if result.operation != "demote" and _is_found_killed(new.last_failure):
         new = replace(new, last_failure=None)  # It has no fail count to expire with.
     if not is_active(new):
-        return replace(new, started=None, refused_reload=None)
+        return replace(new, started=None, refused_reload=None, failed_notifications={})
     if result.operation not in _SETS_PARAMETERS:
         return new  # Promotion and demotion keep the parameters of the start.
     started = _pending(history, result)
@@ -382,7 +399,13 @@ def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
         return history
     runs_well = is_active(history) and history.failure is None
     if history.pending or runs_well:
-        return replace(history, failure=None, last_failure=None, refused_reload=None)
+        return replace(
+            history,
+            failure=None,
+            last_failure=None,
+            refused_reload=None,
+            failed_notifications={},
+        )
     is_configured = state.configuration.top_of(history_name(history.instance))
     # Its release class holds until the probe's result.
     is_protected = history.protection is not None and bool(is_configured)

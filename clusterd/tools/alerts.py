@@ -175,7 +175,7 @@ def alert_environment(
     elif event["resource"]:
         request = kind.removesuffix("-ended").removesuffix("-halted")
         task = entry_operation(cast("HistoryDocument", event)) or request
-        failed = kind == "failed"
+        failed = kind in ("failed", "notification-failed")
         found |= {"kind": "resource", "rsc": event["resource"], "task": task}
         found |= {"rc": int(failed), "desc": event["cause"] if failed else "ok"}
     return {f"{prefix}{name}": str(value) for name, value in found.items()}

@@ -18,7 +18,7 @@ INCIDENT_GAP = 2.0
 _CONSEQUENCES = frozenset(
     {
         *("decided", "started", "stopped", "promoted", "demoted", "migrated"),
-        *("reloaded", "rollout-halted", "rejected"),
+        *("reloaded", "rollout-halted", "rejected", "notification-failed"),
         *("node-released", "node-cleared", "node-online", "runner-anew", "move-ended"),
         *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
     }

@@ -113,6 +113,7 @@ def problems(
         *_resources(shown, resources, failed),
         *removed_problems(state),
         *_refused_reloads(state),
+        *_failed_notifications(state),
     ]
     found += _other_failures(state, failed, tuple(found))
     found += [
@@ -328,6 +329,23 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         hint = f"correct the cause, then: clusterctl resource reload {name}"
         since = last.finished_wall
         yield problem("reload-failed", "warning", name, text, cause, hint, since)
+
+
+def _failed_notifications(state: Replicated) -> Iterator[ProblemDocument]:
+    """Report each clone instance whose agent failed a notification, with the latest."""
+    for history in state.status.history.values():
+        if not (failed := history.failed_notifications):
+            continue
+        name, node = history_name(history.instance), history.node
+        kind, last = max(failed.items(), key=lambda each: each[1].finished_wall)
+        text = f"the {kind} notification of {name} failed on {node}"
+        cause = last.reason or f"exit {last.code.value}"
+        hint = (
+            f"check that {name} on {node} works with the other instances, then:"
+            f" clusterctl cleanup {name}"
+        )
+        since = last.finished_wall
+        yield problem("notification-failed", "warning", name, text, cause, hint, since)
 
 
 def _degraded(state: Replicated) -> Iterator[ProblemDocument]:

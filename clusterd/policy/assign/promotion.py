@@ -20,6 +20,10 @@ from clusterd.policy.world.score_label import Label
 from clusterd.policy.world.scores import PROMOTED_ROLE, add_score_everywhere
 from clusterd.policy.world.world import World
 
+FAILED_PROMOTIONS = "#failed-promotions-"
+"""With a clone's name, a node attribute that only the live cluster sets. Instances with
+a lower value are promoted first, whatever their scores."""
+
 
 def choose_promoted(w: World, clone: Resource) -> None:
     """Give every instance of an assigned promotable clone its next role."""
@@ -98,13 +102,21 @@ def _in_promotion_order(w: World, clone: Resource) -> list[Resource]:
 
     def compare(a: Resource, b: Resource) -> int:
         return (
-            b.promotion_priority - a.promotion_priority
+            failed_promotions(a) - failed_promotions(b)
+            or b.promotion_priority - a.promotion_priority
             or b.highest_role - a.highest_role
             or comparison.compare(a, b)
         )
 
     clone.children = sorted(clone.children, key=cmp_to_key(compare))
     return clone.children
+
+
+def failed_promotions(instance: Resource) -> int:
+    """Return the failed promotions that count against an instance on its node."""
+    node, name = single_assigned(instance), FAILED_PROMOTIONS + instance.top.id
+    text = "" if node is None else node.attributes.get(name, "")
+    return int(text) if text.isdecimal() else 0
 
 
 def _add_promotion_preferences(w: World, clone: Resource) -> None:

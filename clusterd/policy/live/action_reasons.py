@@ -3,6 +3,7 @@
 from clusterd.model.reason import Reason
 from clusterd.model.status import RESTART_ASKED
 from clusterd.policy.act.reasons import NODE_AVAILABILITY, REDEFINED
+from clusterd.policy.assign.promotion import failed_promotions
 from clusterd.policy.live import notation
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.failure_reasons import open_failures
@@ -133,6 +134,9 @@ class ActionReasons:
         """Return why an instance is promoted."""
         score = resource.promotion_priority
         text = f"it has the highest promotion score ({notation.score(score)})"
+        own = failed_promotions(resource)
+        if any(failed_promotions(each) > own for each in resource.top.children):
+            text += " apart from instances whose promotion has failed"
         failures = open_failures(self.context, resource)
         return failures or [Reason(text=text, rule="PLC-125")]
 

@@ -27,6 +27,7 @@ from clusterd.model.resource import Clone, Primitive
 from clusterd.model.result import OperationResult
 from clusterd.model.status import NodeHistory
 from clusterd.policy.act.probes import PROBED_ONLY
+from clusterd.policy.assign.promotion import FAILED_PROMOTIONS
 from clusterd.policy.live.cib_configuration import (
     constraints,
     defaults,
@@ -56,6 +57,7 @@ from clusterd.policy.live.fencing import (
 )
 from clusterd.policy.live.holds import maintenance, settings_of, standby
 from clusterd.policy.live.notation import Pair, block, blocks, boolean, score
+from clusterd.policy.live.promotions import failed_promotions_on
 from clusterd.policy.live.remote_members import (
     RemoteMembers,
     is_trusted,
@@ -122,6 +124,8 @@ def _node(state: ClusterState, name: NodeName, remotes: RemoteMembers) -> CibNod
     if name in remotes.selected:
         switches.append(("#kind", NodeKind.REMOTE.value))
         switches.append((PROBED_ONLY, " ".join(remotes.probed_on(state, name))))
+    for clone, failures in failed_promotions_on(state, name).items():
+        switches.append((FAILED_PROMOTIONS + clone, str(failures)))
     points = settings.score if settings is not None else None
     capacity = settings.utilization if settings is not None else {}
     set_own = _attributes(state, name, AttributeKind.PERMANENT)

@@ -89,7 +89,7 @@ def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResul
     """Yield each relevant result once, oldest first, with its entry name.
 
     The order is: an older failure, the last start, the last change, the monitors, and
-    the current failure.
+    the current failure. A failure comes before the demote that began its recovery.
     """
     monitors = [history.monitors[key] for key in sorted(history.monitors)]
     recent = [history.last, *monitors]
@@ -100,16 +100,33 @@ def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResul
         start = None
     # Without a start, only entries after a demotion are checked for changes (HIS-102).
     is_late = start is not None and start.is_probe and _is_demoted(history)
+    recovering = _failure_before_demote(history)
+    is_late = is_late and recovering is None
     if start is not None and not is_late:
         yield "last_start_0", start
+    if recovering is not None:
+        yield "last_failure_0", recovering
     if history.last is not None:
         yield "last_failure_0" if history.last == older else "last_0", history.last
     if start is not None and is_late:
         yield "last_start_0", replace(start, code=ExitCode.SUCCESS)
     for each in monitors:
         yield f"{each.operation}_{milliseconds(each.interval)}", each
-    if history.failure is not None and history.failure not in recent:
+    if history.failure is not None and history.failure not in recent and not recovering:
         yield "last_failure_0", history.failure
+
+
+def _failure_before_demote(history: NodeHistory) -> OperationResult | None:
+    """Return the failure whose recovery still needs a stop, in a form that gets one."""
+    failure = history.failure
+    if failure is None or failure.operation_id != history.demoted_for:
+        return None
+    if not history.demoted_for or not _is_demoted(history):
+        return None
+    # The scheduler would take the result of an event for a state that a probe found.
+    code = failure.code if failure.code in _HARD_ERRORS else ExitCode.GENERIC_ERROR
+    # Without a time, it does not expire (HIS-44).
+    return replace(failure, code=code, finished_wall=-1.0)
 
 
 def _is_demoted(history: NodeHistory) -> bool:

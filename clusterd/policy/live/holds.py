@@ -7,7 +7,7 @@ attributes and resource meta-attributes.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from clusterd.model.backoff import has_failed_stop, is_ignored_stop
+from clusterd.model.backoff import describe_pause, has_failed_stop, is_ignored_stop
 from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
@@ -19,7 +19,7 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.policy.live.promotions import corrections
+from clusterd.policy.live.promotions import corrections, paused_instances
 from clusterd.policy.live.remote_members import remote_members
 
 SERVING_PROXY_SCORE = 100_000
@@ -31,8 +31,9 @@ class HoldLocation:
     """The location score that represents a ban, pin, shutdown lock or move.
 
     It also keeps a resource off a remote member that no constraint selects, keeps a
-    clone off a node where its stop has failed or it has to rejoin, corrects a promotion
-    score, or draws a load balancer's address to a proxy that can serve.
+    clone off a node where its stop has failed, it has to rejoin or its start is paused,
+    corrects a promotion score, or draws a load balancer's address to a proxy that can
+    serve.
     """
 
     id: str
@@ -67,6 +68,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from _remote_bans(state)
     yield from _failed_stop_bans(state)
     yield from _rejoin_bans(state)
+    yield from _pause_bans(state)
     yield from _serving_proxies(state)
     for each in corrections(state):
         yield HoldLocation(
@@ -139,6 +141,20 @@ def _rejoin_bans(state: ClusterState) -> Iterator[HoldLocation]:
                 score=-INFINITY,
                 is_hold=False,
             )
+
+
+def _pause_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    for clone, count in paused_instances(state):
+        name = history_name(count.instance)
+        yield HoldLocation(
+            id=f"pause-{count.node}-{name}",
+            what=describe_pause(count),
+            author="",
+            resource=name if clone.copies else clone.name,
+            node=count.node,
+            score=-INFINITY,
+            is_hold=False,
+        )
 
 
 def _serving_proxies(state: ClusterState) -> Iterator[HoldLocation]:

@@ -4,14 +4,19 @@ The scheduler assumes that no operation is in progress. Actions that repeat a pe
 operation or depend on its outcome are therefore held back. This includes dependents of
 optional actions: while a stop is pending, the scheduler still sees the resource as
 running and would start its dependents.
+
+The change of a clone instance counts as pending until its post-notifications have
+returned (ORD-40).
 """
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from clusterd.model.names import ResourceName, history_name
-from clusterd.model.status import Operation
+from clusterd.model.status import Operation, OwedNotification
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
+from clusterd.policy.live.notifications import owed_notifications
+from clusterd.policy.order.propagate import completion_of
 from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
@@ -36,11 +41,13 @@ class PendingOperation:
     leaf: Resource | None
     """Its resource, if the scheduler considers that active on the node."""
     node: Node
+    reported: str = ""
+    """For an owed notification: the change that it reports, which was on `node`."""
 
     @property
     def change(self) -> Change:
         """The change that the operation makes."""
-        return Change(self.leaf, self.node, self.operation.operation)
+        return Change(self.leaf, self.node, self.reported or self.operation.operation)
 
     def is_same_change(self, action: Action, context: DecisionContext) -> bool:
         """Tell whether `action` would repeat this operation; a monitor never does."""
@@ -56,6 +63,9 @@ class PendingOperation:
     def text(self) -> str:
         """Return `start of db on n1`."""
         dispatched = self.operation
+        if self.reported:
+            what = f"{self.reported} of {dispatched.clone} on {self.node.name}"
+            return f"{what} and its notifications"
         task = "probe" if dispatched.operation == "monitor" else dispatched.operation
         return f"{task} of {dispatched.instance} on {dispatched.node}"
 
@@ -70,6 +80,8 @@ class PendingOperations:
     )
     held: dict[Action, list[PendingOperation]] = field(default_factory=dict)
     """Required actions that follow an optional action of a changing resource."""
+    _unreported: dict[Resource, list[PendingOperation]] = field(default_factory=dict)
+    """By clone, the changes whose post-notifications are owed."""
 
     def __post_init__(self) -> None:
         for pending in _find_pending(self.context):
@@ -77,17 +89,47 @@ class PendingOperations:
             self.by_place.setdefault(place, []).append(pending)
             for action in _blocked_by(pending):
                 self.held.setdefault(action, []).append(pending)
+        changes = {
+            (each.clone, each.change, name): each
+            for each in owed_notifications(self.context)
+            for name in each.operation.changed_nodes
+        }
+        for (_, _, name), owed in changes.items():
+            self._add_unreported(owed, name)
+
+    def _add_unreported(self, owed: OwedNotification, name: str) -> None:
+        world = self.context.world
+        clone, node = world.by_id.get(owed.clone), world.node(name)
+        if clone is None or node is None:
+            return
+        leaf = next(iter(clone.leaves()), None)
+        pending = PendingOperation(
+            operation=owed.operation, leaf=leaf, node=node, reported=owed.change
+        )
+        self._unreported.setdefault(clone, []).append(pending)
+        dependents = [
+            edge
+            for action in clone.actions
+            if action.task == owed.change
+            for edge in completion_of(action).after
+            if edge.then.resource is not None and edge.then.resource.top is not clone
+        ]
+        for action in _successors(dependents, strict=False):
+            self.held.setdefault(action, []).append(pending)
 
     def before(self, action: Action) -> list[PendingOperation]:
         """Return the pending operations on the same resource and node as `action`.
 
-        A node runs one operation per resource at a time.
+        A node runs one operation per resource at a time. The owed notifications of the
+        action's clone also come first.
         """
         if action.resource is None or action.node is None or action.pseudo:
             return []
         if action.resource.is_collective:
             return []
-        return self.by_place.get((base_name(action.resource), action.node.name), [])
+        own = self.by_place.get((base_name(action.resource), action.node.name), [])
+        owed = self._unreported.get(action.resource.top, ()) if self._unreported else ()
+        return [*own, *(each for each in owed if _follows_notification(action, each))]
 
     def can_ignore(self, action: Action, change: Change) -> bool:
         """Tell whether `action` need not wait for a clone instance on another node.
@@ -111,6 +153,8 @@ class PendingOperations:
             if clone.notify and not self._is_repeated_stop_of_dead_instance(change):
                 return False
         elif (change.task, action.task) == ("start", "stop"):
+            return False
+        if any(each.node is action.node for each in self._unreported.get(clone, ())):
             return False
         return change.task != "demote" and any(
             action.node in leaf.active
@@ -150,11 +194,20 @@ def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:
             yield PendingOperation(operation=operation, leaf=leaf, node=node)
 
 
-def _blocked_by(pending: PendingOperation) -> Iterator[Action]:
-    """Yield the successors of the start or promotion that the scheduler takes as done.
+def _follows_notification(action: Action, owed: PendingOperation) -> bool:
+    """Tell whether an instance's action waits for a post-notification of its clone.
 
-    The search continues through optional pseudo-actions of groups and clones.
+    A slow start or stop elsewhere must not leave a running instance unmonitored.
     """
+    if action.is_probe:
+        return False
+    if action.task != "monitor":
+        return True
+    return action.node is owed.node or owed.reported in ("promote", "demote")
+
+
+def _blocked_by(pending: PendingOperation) -> Iterator[Action]:
+    """Yield what follows the start or promotion that the scheduler takes as done."""
     operation = pending.operation.operation
     if pending.leaf is None or operation == "notify":
         return
@@ -166,10 +219,15 @@ def _blocked_by(pending: PendingOperation) -> Iterator[Action]:
         if action.task == held and not (stopping and action.in_graph)
         for edge in action.after
     ]
+    yield from _successors(queue, strict=stopping)
+
+
+def _successors(queue: list[Edge], *, strict: bool) -> Iterator[Action]:
+    """Yield the required actions after these edges, through optional pseudo-actions."""
     seen: set[Action] = set()
     while queue:
         edge = queue.pop()
-        if edge.then in seen or not _propagates(edge, strict=stopping):
+        if edge.then in seen or not _propagates(edge, strict=strict):
             continue
         seen.add(edge.then)
         if edge.then.in_graph:

@@ -1,17 +1,20 @@
-"""Correct promotion scores by what the log knows about a clone's last promotion."""
+"""Correct the choice of a primary by what the log knows about earlier promotions."""
 
+from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from clusterd.model.activity import may_be_promoted
+from clusterd.model.activity import may_be_active, may_be_promoted
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cluster import ClusterState
 from clusterd.model.data_loss import data_refusals
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import Promotion, promotion_score, score_attributes
 from clusterd.model.resource import Clone, primitives_of
+from clusterd.model.result import FailCount
 from clusterd.model.score import INFINITY
-from clusterd.model.status import Status
+from clusterd.model.status import NodeHistory, Status
 
 
 class Correction(NamedTuple):
@@ -34,6 +37,51 @@ def corrections(state: ClusterState) -> Iterator[Correction]:
             yield Correction(last.clone, node, -INFINITY, refusal.reason)
         if last.node in members and (score := _preference(state.status, clone, last)):
             yield Correction(last.clone, last.node, score, "promoted last")
+
+
+def failed_promotions_on(state: ClusterState, node: NodeName) -> Counter[ResourceName]:
+    """Return, by clone, the failed promotions for which other nodes are preferred.
+
+    They count while they are recent or the clone has a healthy primary. In a later
+    failover only the scores decide, because they tell which replica has the most data.
+    """
+    status, found = state.status, Counter[ResourceName]()
+    for count in status.fail_counts_on(node):
+        if not count.failed_promotions:
+            continue
+        clone = state.configuration.top_of(history_name(count.instance))
+        if not isinstance(clone, Clone):
+            continue
+        if any((e.resource, e.node) == (clone.name, node) for e in status.moves):
+            continue
+        primaries = {e.node for e in _healthy(state, clone) if may_be_promoted(e)}
+        if node not in primaries and (primaries or count.streak):
+            found[clone.name] += count.failed_promotions
+    return found
+
+
+def paused_instances(state: ClusterState) -> Iterator[tuple[Clone, FailCount]]:
+    """Yield the stopped instances whose delayed start would hold up a promotion.
+
+    The scheduler promotes only after all starts, and may choose the paused instance.
+    """
+    for count in state.status.fail_counts:
+        name = history_name(count.instance)
+        clone = state.configuration.top_of(name) if count.pause else None
+        if not isinstance(clone, Clone) or not clone.promotable:
+            continue
+        history = state.status.of(count.node, name)
+        if history is not None and not may_be_active(history):
+            yield clone, count
+
+
+def _healthy(state: ClusterState, clone: Clone) -> Iterator[NodeHistory]:
+    """Yield the clone's probed histories on online nodes where it has no failure."""
+    for member in state.members:
+        found = (state.status.of(member.name, e.name) for e in primitives_of(clone))
+        parts = [each for each in found if each is not None and each.last is not None]
+        if member.state is MemberState.ONLINE and not any(e.failure for e in parts):
+            yield from parts
 
 
 def _preference(status: Status, clone: Clone, last: Promotion) -> int:

@@ -6,7 +6,12 @@ See docs/explanation/failure-recovery.md.
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from clusterd.model.backoff import is_due, is_missing_software, is_ready_for_retry
+from clusterd.model.backoff import (
+    describe_pause,
+    is_due,
+    is_missing_software,
+    is_ready_for_retry,
+)
 from clusterd.model.cluster import ClusterState
 from clusterd.model.constraint import Location, RuledLocation
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -38,11 +43,7 @@ def pause_reason(context: DecisionContext, action: Action) -> Reason | None:
     count = context.state.status.fail_count(NodeName(node.name), base_name(leaf))
     if count is None or not count.pause:
         return None
-    text = (
-        f"the start of {base_name(leaf)} on {node.name} is delayed by {count.pause:g} s"
-        " after repeated failures"
-    )
-    return Reason(text=text)
+    return Reason(text=describe_pause(count))
 
 
 def due_retries(context: DecisionContext) -> tuple[FailCount, ...]:

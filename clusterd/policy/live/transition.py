@@ -6,12 +6,14 @@ from math import inf
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.reason import Reason
 from clusterd.model.transition import Action, ActionKind, Transition
 from clusterd.policy.decide import Decision
 from clusterd.policy.live.action_order import ActionOrder, order_actions
 from clusterd.policy.live.action_reasons import ActionReasons
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.failure_expiry import expired_fail_counts, next_recheck
+from clusterd.policy.live.notifications import due_notifications, post_notifications
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.live.placements import place_instances
 from clusterd.policy.live.rejoins import due_rejoins, next_rejoin
@@ -54,6 +56,7 @@ def build_transition(context: DecisionContext) -> Transition:
         retries=due_retries(context),
         probes=(*due_probes(context), *due_stops(context), *due_rejoins(context)),
         rollouts=context.state.status.rollouts,
+        notifications=tuple(post_notifications(context)),
     )
     if scope is None:
         return transition
@@ -93,6 +96,17 @@ def _actions(
                 node=NodeName(node.name),
                 reasons=(fencing_reason(context, node),),
             )
+    for owed in due_notifications(context):
+        text = f"an earlier transition still owes it a {owed.notification} notification"
+        yield Action(
+            number=next(counter),
+            kind=ActionKind.NOTIFY,
+            node=owed.node,
+            instance=owed.instance,
+            operation=owed,
+            reasons=(Reason(text=text, rule="OUT-21"),),
+            is_owed=True,
+        )
     numbers: dict[Decided, int] = {}
     for action in action_order.actions:
         if action.task == "stonith":

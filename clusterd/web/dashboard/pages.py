@@ -36,7 +36,12 @@ TRAFFIC_PERIOD = 2.0
 TRAFFIC_TIMEOUT = 3.0
 """Seconds; a proxy that does not respond delays the others' statistics."""
 RECENT_INCIDENTS = 5
-_CLEANED_UP = ("resource-failed", "removed-stop-failed", "rollout-halted")
+_CLEANED_UP = (
+    "resource-failed",
+    "removed-stop-failed",
+    "rollout-halted",
+    "notification-failed",
+)
 """The kinds of problem that get a cleanup button, unless there is no next step."""
 
 

@@ -23,7 +23,7 @@ _TONES = {
         "lead": "promoted",
         "busy": "starting stopping pending recovering decided",
         "warn": "degraded warning partial unknown changed rollout-halted rejected"
-        " fencing fenced proxy-outdated",
+        " fencing fenced proxy-outdated notification-failed",
         "held": "standby maintenance unmanaged drain drained",
         "bad": "failed blocked lost offline unreachable down error removed node-lost"
         " fencing-failed power-on-failed rejoin-failed",

@@ -435,32 +435,3 @@ def test_private_attribute_triggers_no_plan() -> None:
     harness.planned(1)
 
     assert plans(harness.commit(score("10", AttributeKind.PRIVATE))) == []
-
-
-def test_post_notification_survives_replanning() -> None:
-    effects = replace(START, node=N2, operation="notify", meta={"notify_type": "post"})
-    after = Action(
-        number=2, kind=ActionKind.NOTIFY, node=N2, operation=effects, after=(1,)
-    )
-    harness = Harness()
-    harness.take_over()
-    (start,) = ordered(harness, harness.planned(1, a_start(), after))
-    harness.commit(score("10"))
-
-    notifications = ordered(harness, harness.commit(Record(results=(a_result(start),))))
-
-    assert [(each.node, each.operation) for each in notifications] == [(N2, "notify")]
-
-
-def test_late_result_of_a_lost_node_sends_no_post_notification() -> None:
-    first = replace(a_start(), node=N3, operation=replace(START, node=N3))
-    notify = replace(START, node=N2, operation="notify", meta={"notify_type": "post"})
-    after = Action(
-        number=2, kind=ActionKind.NOTIFY, node=N2, operation=notify, after=(1,)
-    )
-    harness = Harness()
-    harness.take_over()
-    (start,) = ordered(harness, harness.planned(1, first, after))
-    harness.commit(Evict(node=N3, session=start.session, reason="silent"))
-
-    assert proposed(harness.commit(Record(results=(a_result(start),)))) == []

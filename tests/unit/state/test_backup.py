@@ -34,7 +34,7 @@ NOT_SAVED = {
     " destroyed_by timing restored user_tokens excludes_format_2 is_upgraded secrets"
     " unloaded_secrets excludes_format_3 takeovers tiebreaker excludes_format_4",
     Status: "history fail_counts moves rollouts removed promotions killed rejoins"
-    " preferred",
+    " preferred notifications",
     BalancerState: "revision version instances addresses writers reports removed"
     " cookie_key",
     User: "fingerprint expires_wall",

@@ -29,6 +29,7 @@ CLONE, SERVER = "pg", "postgres"
 ADDRESS = f"{NETWORK}.60"
 PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
 _BIN, _DATA, _CONFIG = "/usr/lib/postgresql/15/bin", "/srv/pg/data", "/etc/storm-pg"
+_AGENT_BIN = "/usr/local/lib/pgsqlms"
 _EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
 _SLOW_LINK = "tcp sport 5432 limit rate over 20 kbytes/second"
 _MEGABYTE_OF_WAL = "SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20))"
@@ -55,7 +56,7 @@ listen_addresses = '*'
 shared_buffers = 8MB
 wal_keep_size = 32MB
 wal_log_hints = on
-synchronous_standby_names = 'ANY 1 (*)'
+synchronous_standby_names = 'ANY 1 ({", ".join(VOTERS)})'
 wal_retrieve_retry_interval = 1s
 primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
 connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'
@@ -86,6 +87,11 @@ def add_agent(image: Path) -> None:
     shutil.copy(
         _EXAMPLE.with_name("rejoin.py"), image / "usr/local/sbin/postgresql-rejoin"
     )
+    (programs := image / _AGENT_BIN.lstrip("/")).mkdir(parents=True)
+    shutil.copy(_EXAMPLE.with_name("controldata.sh"), programs / "pg_controldata")
+    for each in Path(_BIN).iterdir():
+        if each.name != "pg_controldata":
+            (programs / each.name).symlink_to(each)
     with tempfile.TemporaryDirectory() as directory:
         download = (
             'cd "$0" && apt-get download resource-agents-paf && dpkg -x *.deb "$1"'
@@ -101,14 +107,14 @@ def add_to(config: Tree) -> None:
     ]
     config["resources"][SERVER] = {
         "agent": "ocf:heartbeat:pgsqlms",
-        "params": {"bindir": _BIN, "pgdata": _CONFIG, "datadir": _DATA},
+        "params": {"bindir": _AGENT_BIN, "pgdata": _CONFIG, "datadir": _DATA},
         "operations": {"monitor": monitors},
     }
     config["resources"]["pg-ip"] = {
         "agent": "clusterd:VIP",
         "params": {"ip": ADDRESS, "prefix": "24"},
     }
-    (clone,) = yaml.safe_load(_EXAMPLE.read_text())["clones"].values()
+    clone = yaml.safe_load(_EXAMPLE.read_text())["clones"]["db"]
     config["clones"][CLONE] = clone | {"resource": SERVER}
     order = {"first": CLONE, "then": "pg-ip", "symmetrical": False}
     config["constraints"] |= {

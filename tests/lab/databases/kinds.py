@@ -52,7 +52,8 @@ def _configuration(agent, params, monitors=(), **clone):
     found["resources"]["server"] = {"agent": f"ocf:heartbeat:{agent}", "params": params}
     if monitors:
         found["resources"]["server"]["operations"] = {"monitor": monitors}
-    del found["resources"]["postgres"]
+    del found["resources"]["postgres"], found["resources"]["replication"]
+    del found["clones"]["replication-checks"]
     kept = {k: v for k, v in found["clones"]["db"].items() if "rejoin" not in k}
     found["clones"]["db"] = kept | {"resource": "server", **clone}
     return found
@@ -85,7 +86,7 @@ _PG = {
 }
 _ASYNCHRONOUS = f"sed -i /synchronous_standby/d {_PG_CONFIG}/conf.d/cluster.conf"
 _PAF = {"packages": ("postgresql", "resource-agents-paf"), **_PG}
-COPY_EXAMPLE = f"cp {EXAMPLE} {EXAMPLE.with_name('rejoin.py')} ."
+COPY_EXAMPLE = f"cp {EXAMPLE.parent}/*.* ."
 _INSTALL_PAF = [(ALL, COPY_EXAMPLE), *scripts(section(PAGE, "Install it"))]
 _PGSQL = {
     "pgctl": "/usr/lib/postgresql/15/bin/pg_ctl",

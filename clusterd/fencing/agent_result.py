@@ -58,3 +58,9 @@ def describe_failure(answer: Answer) -> str:
     else:
         text = f"exit code {answer.status}"
     return f"{text}: {output}" if output else text
+
+
+def timeout_hint(action: FenceAction, answer: Answer) -> str:
+    """Return what to append to the failure of a `status` call that timed out."""
+    is_slow = action is FenceAction.STATUS and answer.timed_out and not answer.error
+    return "; if the device is slow, raise pcmk_status_timeout" if is_slow else ""

@@ -72,6 +72,11 @@ class Device:
     """After `off`, require that `status` reports the target as off."""
     is_auxiliary: bool = False
     """It does not isolate the target, so a level needs another device beside it."""
+    resets: bool = False
+    """Its `reboot` is a reset, for which `off` and `on` are no substitute."""
+    blocks_network: bool = False
+    """It reports "off" once the target's network is blocked. The agent itself lifts the
+    block after the target has stopped; an `on` would do so at once."""
 
     def supports(self, action: FenceAction) -> bool:
         """Return whether the agent supports the action or its override."""
@@ -86,7 +91,8 @@ class Device:
         """Return the action that fences the target for a request of `action`.
 
         A reboot begins with `off`, which can be verified. The agent's own `reboot` is
-        left for devices that cannot do that, and for explicit overrides.
+        left for devices that cannot do that or whose `reboot` means something else, and
+        for explicit overrides.
         """
         if action is not FenceAction.REBOOT:
             return action
@@ -98,6 +104,7 @@ class Device:
             and self.supports(FenceAction.OFF)
             and self.action_overrides.get(FenceAction.OFF) != "reboot"
             and self.can_verify
+            and not (self.resets or self.blocks_network)
         )
         return FenceAction.OFF if is_split else action
 
@@ -109,7 +116,7 @@ class Device:
         running node its access back.
         """
         return (
-            not (self.unfences or self.on_target)
+            not (self.unfences or self.on_target or self.blocks_network)
             and self.supports(FenceAction.ON)
             and self.supports(FenceAction.REBOOT)
             and self.action_overrides.get(FenceAction.REBOOT) != "off"

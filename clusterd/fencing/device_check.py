@@ -13,11 +13,12 @@ from clusterd.fencing.agent_result import (
     describe_failure,
     has_succeeded,
     power,
+    timeout_hint,
 )
 from clusterd.fencing.device import Device
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.registry import DeviceRegistry
-from clusterd.fencing.timeouts import query_timeout
+from clusterd.fencing.timeouts import response_timeout
 from clusterd.fencing.views import TargetView
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
@@ -44,13 +45,12 @@ def check_calls(
     `name` is the prefix of the run IDs. The target is not used as a caller, because it
     will be unavailable in a real fencing.
     """
-    devices = {e.name: e for t in view.chain.tiers for e in t.tier.devices}
     callers = sorted(each for each in alive if each != view.target)
     found: list[CallAgent] = []
-    for device in devices.values():
+    for device in view.chain.devices:
         for node in callers:
             run = f"{name}.{len(found) + 1}"
-            found.append(_call(registry, device, view.target, node, run))
+            found.append(_call(registry, device, view, node, run))
     return tuple(found)
 
 
@@ -62,21 +62,22 @@ def check_results(
 
 
 def _call(
-    registry: DeviceRegistry, device: Device, target: NodeName, node: NodeName, run: str
+    registry: DeviceRegistry, device: Device, view: TargetView, node: NodeName, run: str
 ) -> CallAgent:
     action = (
         FenceAction.STATUS
         if device.supports(FenceAction.STATUS)
         else FenceAction.MONITOR
     )
-    asked = target if action is FenceAction.STATUS else None
+    asked = view.target if action is FenceAction.STATUS else None
+    timeout = device.timeout_of(action)
     return CallAgent(
         run=run,
         node=node,
         device=device.name,
         target=asked,
         instruction=build_instruction(device, action, asked),
-        timeout=query_timeout(device, action, registry.settings),
+        timeout=timeout or response_timeout(device, view.chain, registry.settings),
     )
 
 
@@ -85,7 +86,10 @@ def _result(call: CallAgent, answer: Answer | None) -> DeviceCheckResult:
     if answer is None:
         has_passed, text = False, "no response"
     elif not has_succeeded(action, answer):
-        has_passed, text = False, describe_failure(answer)
+        has_passed, text = (
+            False,
+            describe_failure(answer) + timeout_hint(action, answer),
+        )
     else:
         state = power(answer) if action is FenceAction.STATUS else Power.UNKNOWN
         text = "reachable" if state is Power.UNKNOWN else f"reachable, {state.value}"

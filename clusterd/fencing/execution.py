@@ -14,6 +14,7 @@ from clusterd.fencing.agent_result import (
     describe_failure,
     has_succeeded,
     power,
+    timeout_hint,
 )
 from clusterd.fencing.delays import delay_of
 from clusterd.fencing.device import Device
@@ -190,5 +191,5 @@ def _describe_error(device: Device, action: FenceAction, reply: Reply) -> str:
     assert reply.answer is not None
     if action is FenceAction.STATUS and power(reply.answer) is Power.ON:
         return f"{device.name}: status from {reply.node} reports `on`"
-    why = describe_failure(reply.answer)
+    why = describe_failure(reply.answer) + timeout_hint(action, reply.answer)
     return f"{device.name}: {action.value} from {reply.node} failed: {why}"

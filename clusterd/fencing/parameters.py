@@ -19,6 +19,9 @@ _PLAIN = frozenset(
 _OF_ACTION = re.compile(r"(off|reboot|on|status|list|monitor)_(action|timeout|retries)")
 _TIME = re.compile(r"([0-9]+(?:\.[0-9]+)?)\s*(ms|s|sec|m|min|h)?")
 _UNITS = {"ms": 0.001, "m": 60.0, "min": 60.0, "h": 3600.0}
+_NETWORK_FENCING = ("network_fencing", "network-fencing")
+"""Metadata describes the effect of this option only in prose."""
+_FALSE = ("", "0", "false", "no", "off")
 _NO_AGENT = AgentTraits()
 
 
@@ -71,6 +74,10 @@ def read_device(
         action_overrides=reader.action_overrides(),
         unfences=traits.unfences or provides == "unfencing",
         on_target=traits.on_target,
+        resets=traits.resets and params.get("method", "cycle").lower() == "cycle",
+        blocks_network=any(
+            params.get(each, "").lower() not in _FALSE for each in _NETWORK_FENCING
+        ),
     )
 
 

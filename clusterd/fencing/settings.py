@@ -8,7 +8,8 @@ class Settings:
     """The fencer's settings, in seconds.
 
     `timeout` (`fencing-timeout`) limits one level's delays and `off`. `status` is the
-    default timeout of `status` and `list`, and `shortest` the minimum derived timeout.
+    default timeout of the `status` or `list` that finds a device's targets, and
+    `shortest` the minimum derived timeout.
     `pause` separates two tries. `cache` is the lifetime of a `list` result.
     `answer_grace` is the extra wait for the result of a call that timed out.
     `priority_delay` is `priority-fencing-delay`. The backoff starts at `backoff_first`

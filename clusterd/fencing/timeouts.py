@@ -133,6 +133,11 @@ class Chain:
     limit: float
 
     @property
+    def devices(self) -> tuple[Device, ...]:
+        """The devices of all levels, each once."""
+        return tuple({e.name: e for t in self.tiers for e in t.tier.devices}.values())
+
+    @property
     def overrun(self) -> str | None:
         """An error with a hint if a level exceeds `fencing-timeout`, or None."""
         return next((each.overrun for each in self.tiers if each.overrun), None)
@@ -187,6 +192,24 @@ def query_timeout(device: Device, action: FenceAction, settings: Settings) -> fl
     return own if own is not None else min(settings.status, settings.timeout)
 
 
+def response_timeout(device: Device, chain: Chain, settings: Settings) -> float:
+    """Return the time within which a device of the chain must answer a `status`.
+
+    That is `pcmk_status_timeout`, or else the limit of the query for its targets, or
+    else that of the check after `off`.
+    """
+    if device.check is HostCheck.STATUS or FenceAction.STATUS in device.timeouts:
+        return query_timeout(device, FenceAction.STATUS, settings)
+    if device.check is HostCheck.DYNAMIC_LIST:
+        return query_timeout(device, FenceAction.LIST, settings)
+    return min(
+        _verify_timeout(device, each.timeout, settings)
+        for tier in chain.tiers
+        for each in tier.limits
+        if each.step.is_required and each.step.device.name == device.name
+    )
+
+
 def _query_items(found: Sequence[Tier], settings: Settings) -> Sequence[ChainItem]:
     """Return the initial parallel queries of whether devices know the target."""
     links = []
@@ -215,7 +238,6 @@ def _tier_chain(
     steps = steps_of(tier, action)
     required = [each for each in steps if each.is_required]
     delays = [longest_delay(each.device, each.action, target) for each in required]
-    checks = [_verify_timeout(each, settings) for each in steps]
     fixed = sum((each.timeout or 0.0 for each in required), delay + sum(delays))
     without_timeout = sum(each.timeout is None for each in required)
     share = (settings.timeout - fixed) / without_timeout if without_timeout else 0.0
@@ -232,17 +254,16 @@ def _tier_chain(
         limit = own if own is not None else granted
         if not step.is_required and own is None:
             limit = settings.timeout
-        limits.append(
-            StepTimeouts(step=step, delay=wait, timeout=limit, status=checks[position])
-        )
-        links += _step_items(tier, step, wait, limit, checks[position])
+        check = _verify_timeout(step.device, limit, settings) if step.verify else 0.0
+        limits.append(StepTimeouts(step=step, delay=wait, timeout=limit, status=check))
+        links += _step_items(tier, step, wait, limit, check)
     total = sum((each.seconds for each in links if each.counts), 0.0)
     return TierChain(
         tier=tier,
         limits=tuple(limits),
         links=tuple(links),
         total=total,
-        overrun=_overrun(target, tier, total - sum(checks), settings),
+        overrun=_overrun(target, tier, total - sum(e.status for e in limits), settings),
     )
 
 
@@ -272,6 +293,8 @@ def _step_items(
         )
     if check:
         source = _source(device, FenceAction.STATUS, "default query timeout")
+        if check == limit != device.timeout_of(FenceAction.STATUS):
+            source = "same as off"
         links.append(
             _item(tier, name, "verify that the node is off (status)", check, source)
         )
@@ -286,10 +309,12 @@ def _item(
     )
 
 
-def _verify_timeout(step: Step, settings: Settings) -> float:
-    return (
-        query_timeout(step.device, FenceAction.STATUS, settings) if step.verify else 0.0
-    )
+def _verify_timeout(device: Device, off: float, settings: Settings) -> float:
+    """Return the timeout of the `status` after an `off` with the timeout `off`.
+
+    Each call of an agent logs in again, so the check can be as slow as the `off`.
+    """
+    return max(off, query_timeout(device, FenceAction.STATUS, settings))
 
 
 def _source(device: Device, action: FenceAction, default: str) -> str:

@@ -3,13 +3,14 @@
 Used by `fencing status`, dry runs and configuration validation.
 """
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass
 
+from clusterd.fencing.device import Device, HostCheck
 from clusterd.fencing.inputs import Configure
 from clusterd.fencing.registry import DeviceRegistry
 from clusterd.fencing.request import Origin, Request
-from clusterd.fencing.timeouts import Chain
+from clusterd.fencing.timeouts import Chain, query_timeout, response_timeout
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 
@@ -55,6 +56,30 @@ def preview_target(
     if problem is None and not chain.tiers:
         problem = registry.explain_no_device(request)
     return TargetView(target=target, chain=chain, problem=problem or chain.overrun)
+
+
+def slow_devices(
+    registry: DeviceRegistry,
+    action: FenceAction,
+    durations: Mapping[ResourceName, float],
+) -> list[tuple[Device, float]]:
+    """Return each device whose monitor took longer than a query may, with the limit."""
+    settings, queries = registry.settings, (FenceAction.STATUS, FenceAction.LIST)
+    if all(
+        durations.get(device.name, 0.0) <= query_timeout(device, each, settings)
+        for device in registry.devices
+        for each in queries
+    ):
+        return []  # No limit is lower, so the chains of all nodes are not needed.
+    found = {}
+    for view in preview_all_targets(registry, action):
+        for device in view.chain.devices:
+            limit = response_timeout(device, view.chain, settings)
+            if device.check is HostCheck.DYNAMIC_LIST and device.check_is_configured:
+                limit = min(limit, query_timeout(device, FenceAction.LIST, settings))
+            if durations.get(device.name, 0.0) > limit:
+                found[device.name] = (device, limit)
+    return list(found.values())
 
 
 def configuration_errors(

@@ -57,6 +57,7 @@ ProblemKind = Literal[
     "fencing-failed",
     "power-on-failed",
     "fence-device-unusable",
+    "fence-device-slow",
     "watchdog-unusable",
     "watchdog-virtual",
     "resource-not-running",

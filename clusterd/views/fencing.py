@@ -1,13 +1,23 @@
-"""Report unusable fence devices, and nodes that stayed off after a fencing."""
+"""Report unusable or slow fence devices, and nodes that stayed off after a fencing."""
 
 from collections.abc import Iterator
 
+from clusterd.fencing.configuration import read_fencing_config
+from clusterd.fencing.device import HostCheck
+from clusterd.fencing.registry import DeviceRegistry
+from clusterd.fencing.traits import AgentTraits
+from clusterd.fencing.views import slow_devices
 from clusterd.model.fence_checks import device_faults
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import MemberState
+from clusterd.model.names import ResourceName
+from clusterd.model.result import Outcome
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
+
+_USUAL_AGENT = AgentTraits(actions=AgentTraits().actions | {"list"})
+"""What a device is assumed to support; the replicated state has no metadata."""
 
 
 def fencing_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -17,6 +27,7 @@ def fencing_problems(state: Replicated) -> Iterator[ProblemDocument]:
         yield problem(
             "fence-device-unusable", "warning", name, text, fault.cause, fault.hint
         )
+    yield from _slow_device_problems(state)
     latest = {each.target: each for each in state.fencings if each.stops_resources}
     for node, each in latest.items():
         if (each.state, each.power_on) != (FencingState.SUCCEEDED, FencingState.FAILED):
@@ -33,3 +44,43 @@ def fencing_problems(state: Replicated) -> Iterator[ProblemDocument]:
                 "check the machine and switch it on",
                 each.ended_wall,
             )
+
+
+def _slow_device_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    configuration = state.configuration
+    if not (devices := tuple(configuration.enabled_devices())):
+        return
+    durations = {each.name: _monitor_duration(state, each.name) for each in devices}
+    traits = {each.agent: _USUAL_AGENT for each in devices}
+    nodes = frozenset(each.name for each in state.members)
+    setup = read_fencing_config(configuration, traits, nodes=nodes).configure
+    action = configuration.properties.default_fence_action
+    for device, limit in slow_devices(DeviceRegistry(setup), action, durations):
+        name, settings = device.name, "pcmk_status_timeout"
+        if device.check is HostCheck.DYNAMIC_LIST:
+            settings += " and pcmk_list_timeout"
+        yield problem(
+            "fence-device-slow",
+            "warning",
+            name,
+            f"fence device {name} responds too slowly",
+            f"its monitor took {durations[name]:.1f} s, but a query of the device times"
+            f" out after {limit:g} s",
+            f"raise {settings} of {name}",
+        )
+
+
+def _monitor_duration(state: Replicated, device: ResourceName) -> float:
+    """Return the shortest recorded run of a device's `monitor`, which a start also is.
+
+    A monitor is recorded only when its result changes, so one slow run must not count.
+    """
+    histories = (state.status.of(e, device) for e in state.status.nodes_with(device))
+    durations = (
+        each.duration
+        for history in histories
+        if history is not None and history.last and history.last.operation == "start"
+        for each in (history.last, *history.monitors.values())
+        if each.outcome is Outcome.DONE and not each.is_failure
+    )
+    return min(durations, default=0.0)

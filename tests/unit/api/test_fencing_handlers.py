@@ -63,7 +63,7 @@ def test_status_reports_timeouts_and_nodes_without_a_device() -> None:
     problems = {each["node"]: each["problem"] for each in document["targets"]}
     assert problems["n1"] == problems["n2"] == ""
     assert "no fence device can perform `reboot` on n3" in problems["n3"]
-    assert document["targets"][0]["total"] == 70.0
+    assert document["targets"][0]["total"] == 120.0
     assert document["devices"][0]["hosts"] == ["n1", "n2"]
 
 

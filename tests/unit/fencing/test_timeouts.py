@@ -30,7 +30,7 @@ def test_single_device_gets_the_whole_timeout() -> None:
 
     assert _steps(chain) == [
         ("1 a off (up to 2 tries)", 60.0),
-        ("1 a verify that the node is off (status)", 10.0),
+        ("1 a verify that the node is off (status)", 60.0),
         ("1 a on (up to 2 tries)", 60.0),
     ]
     assert chain.overrun is None
@@ -45,11 +45,11 @@ def test_delays_and_explicit_timeouts_are_subtracted_first() -> None:
         ("1 - delay requested before fencing", 10.0),
         ("1 a delay", 5.0),
         ("1 a off (up to 2 tries)", 33.0),
-        ("1 a verify that the node is off (status)", 10.0),
+        ("1 a verify that the node is off (status)", 33.0),
         ("1 b off (up to 2 tries)", 12.0),
-        ("1 b verify that the node is off (status)", 3.0),
+        ("1 b verify that the node is off (status)", 12.0),
     ]
-    assert chain.total == 60.0 + 10.0 + 3.0
+    assert chain.total == 60.0 + 33.0 + 12.0
     assert chain.overrun is None
 
 
@@ -57,13 +57,13 @@ def test_power_on_steps_do_not_count() -> None:
     chain = _chain((switch("a"), switch("b")))
 
     assert [each.counts for each in chain.links] == [True] * 4 + [False] * 2
-    assert chain.total == 60.0 + 2 * 10.0
+    assert chain.total == 60.0 + 2 * 30.0
 
 
 def test_each_level_gets_the_whole_timeout() -> None:
     chain = _chain((switch("a"),), (switch("b"),), delay=20.0)
 
-    assert [each.total for each in chain.tiers] == [70.0, 70.0]
+    assert [each.total for each in chain.tiers] == [100.0, 120.0]
     assert _steps(chain)[-3] == ("2 b off (up to 2 tries)", 60.0)
 
 
@@ -95,7 +95,7 @@ def test_queries_run_first_and_in_parallel() -> None:
         ("0 a check that the device can fence the node (list)", 25.0),
         ("0 b check that the device can fence the node (status)", 10.0),
     ]
-    assert chain.total == 25.0 + 70.0 + 70.0
+    assert chain.total == 25.0 + 120.0 + 120.0
 
 
 @pytest.mark.parametrize("delay", [0.0, 7.0, 30.0])
@@ -108,7 +108,8 @@ def test_derived_timeouts_add_up_to_the_level_timeout(
     settings = Settings(timeout=120.0)
     chain = _chain(devices, action=action, delay=delay, settings=settings)
 
-    assert chain.total == pytest.approx(120.0 + count * settings.status)
+    checks = 120.0 - delay
+    assert chain.total == pytest.approx(120.0 + checks)
     assert chain.overrun is None
 
 

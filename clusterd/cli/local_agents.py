@@ -15,9 +15,11 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.errors import api_error
 from clusterd.host.agent_files import (
     BUILTIN_AGENT_DIRECTORY,
+    TRIAL_REFUSAL,
     AgentUnreadableError,
     candidate_paths,
     find_agent,
+    is_refused_in_trial,
 )
 from clusterd.host.agent_metadata import list_all_agents, load_agent_metadata
 from clusterd.model.agent import AgentMetadata, AgentName
@@ -88,6 +90,8 @@ def read_all_metadata(
 
 def _find_installed(text: str, directories: tuple[Path, ...]) -> LocalAgent:
     name = _resolve_name(text, directories)
+    if is_refused_in_trial(name):
+        raise _agent_error("E-AGENT", TRIAL_REFUSAL, Exit.REFUSED)
     file = find_agent(name, directories)
     if file is None:
         raise _unknown_agent_error(text, directories)

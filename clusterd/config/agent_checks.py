@@ -99,7 +99,8 @@ def _unknown_agent(
     if problem is not None:
         text = f"agent `{name}` cannot be used: {problem}"
         hint = "to see the error, run the agent by hand with the argument `meta-data`"
-        report.error(Code.UNKNOWN_AGENT, text, at, hint)
+        # A fence agent takes no such argument.
+        report.error(Code.UNKNOWN_AGENT, text, at, None if name.is_fence else hint)
         return
     text = f"agent `{name}` is not installed"
     report.error(Code.UNKNOWN_AGENT, text, at, _suggest_agents(name, known))

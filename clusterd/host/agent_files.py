@@ -28,6 +28,13 @@ DEFAULT_AGENT_DIRECTORIES = (BUILTIN_AGENT_DIRECTORY, Path("/usr/lib/ocf/resourc
 METADATA_TIMEOUT = 20.0
 """Seconds; the slowest of 154 tested agents needs one second."""
 
+TRIAL_VARIABLE = "CLUSTERD_TRIAL"
+"""Set by `clusterd try` for its nodes and its shell, which then find no fence agent."""
+TRIAL_REFUSAL = (
+    "`clusterd try` runs no fence agent, because that would switch real machines;"
+    " remove the fence device, and use `power NODE off`"
+)
+
 _SCRIPT_HEAD_BYTES = 64 << 10
 
 
@@ -39,11 +46,18 @@ class AgentUnreadableError(Exception):
         self.name = name
 
 
+def is_refused_in_trial(name: AgentName) -> bool:
+    """Return whether this is a fence agent, and the process belongs to a trial."""
+    return name.is_fence and TRIAL_VARIABLE in os.environ
+
+
 def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
     """Return the agent's file, executable or not; None if there is none.
 
     `directories` is the OCF search path. For a systemd unit, return its unit file.
     """
+    if is_refused_in_trial(name):
+        return None
     if name.script_path:
         return Path(name.script_path) if os.path.isfile(name.script_path) else None  # noqa: PTH113  # It never raises.
     if any("/" in each or each.startswith(".") for each in (name.provider, name.type)):
@@ -77,6 +91,8 @@ def candidate_paths(name: AgentName, directories: Sequence[Path]) -> list[Path]:
 
 def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
     """Return a message that says where the agent was searched for."""
+    if is_refused_in_trial(name):
+        return f"not found: {TRIAL_REFUSAL}"
     if name.script_path:
         return "not found: no such file"
     if name.standard in ("systemd", "service"):

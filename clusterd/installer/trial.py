@@ -1,9 +1,9 @@
 """`clusterd try`: a temporary cluster on the loopback interface, without root.
 
-Each node runs in its own user, PID and mount namespace, with an empty `/run`. A guard
-kills processes by resource name, so it must not see those of another node or of a real
-cluster. Even when started by root, a node cannot change the machine's network or reach
-its systemd. A node lives until a pipe from this process closes, so none outlives it.
+Each node runs in its own user, PID and mount namespace, with an empty `/run`. Even
+when started by root, a node cannot change the machine's network or reach its systemd.
+It can reach other machines, so fence agents are refused. A node lives until a pipe from
+this process closes, so none outlives it.
 """
 
 import contextlib
@@ -25,6 +25,7 @@ from typing import NoReturn, cast
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Json
+from clusterd.host.agent_files import TRIAL_VARIABLE
 from clusterd.host.interpreter import PYTHON, module_command
 from clusterd.installer.errors import InstallerError
 
@@ -79,6 +80,7 @@ class TrialNode:
                 stdout=log,
                 stderr=log,
                 cwd=self._directory,
+                env={**os.environ, TRIAL_VARIABLE: "1"},
                 start_new_session=True,
             )
 
@@ -200,6 +202,7 @@ def _write_commands(directory: Path, nodes: Sequence[TrialNode]) -> dict[str, st
     inherited = {k: v for k, v in os.environ.items() if not k.startswith("CLUSTERD_")}
     return inherited | {
         "CLUSTERD_SOCKET": str(nodes[0].socket),
+        TRIAL_VARIABLE: "1",
         "PATH": f"{commands}:{os.environ.get('PATH', os.defpath)}",
     }
 

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.waiting import wait_until
+from tests.process.local_daemon import machines
 from tests.process.trial import FAILOVER, has_user_namespaces
 
 pytestmark = [
@@ -20,6 +21,14 @@ pytestmark = [
 ]
 
 TRY = (sys.executable, "-m", "clusterd", "try")
+USE_A_FENCE_AGENT = """
+agents=${CLUSTERD_SOCKET%/run/*}/agents
+install -D fence_recorder $agents/fence/fence_recorder
+echo 'resources: {pdu: {agent: "fence:fence_recorder"}}' >site.yaml
+clusterctl config apply site.yaml --yes
+clusterctl agent run fence:fence_recorder monitor --folder $agents
+clusterctl agent install ./fence_recorder --yes
+"""
 
 
 @pytest.fixture
@@ -60,6 +69,40 @@ def test_trial_returns_the_status_of_its_command_and_leaves_nothing(
     assert "workers" in done.stdout
     assert "usage: power n1 on|off" in done.stderr
     assert (processes_of(scratch), list(scratch.iterdir())) == ([], [])
+
+
+def test_trial_never_runs_a_fence_agent(scratch: Path, tmp_path: Path) -> None:
+    (tmp_path / "fence_recorder").write_text(f"#!/bin/sh\ntouch {tmp_path}/called\n")
+    script = f"cd {tmp_path}; {USE_A_FENCE_AGENT}"
+
+    done = run_trial(scratch, "--nodes=1", "--", "sh", "-c", script)
+
+    assert not (tmp_path / "called").exists()
+    printed = " ".join((done.stdout + done.stderr).split())
+    assert printed.count("`clusterd try` runs no fence agent") == 3, printed
+
+
+@pytest.mark.long
+def test_real_node_spares_the_resource_of_a_trial_with_the_same_name(scratch) -> None:
+    with machines("n1") as (real,):
+        real.bootstrap()
+        real.apply(
+            "resources: {web: {agent: clusterd:Process, params: {command: sleep 987}}}"
+        )
+        real.must("wait")
+        script = f"""
+        pgrep -fx 'sleep 987' | xargs
+        CLUSTERD_SOCKET={real.directory}/run/api.sock \\
+            clusterctl resource stop web --yes --wait >&2
+        pgrep -fx 'sleep 987' | xargs
+        """
+        config = f"--config={real.directory}/cluster.yaml"
+
+        done = run_trial(scratch, "--nodes=1", config, "--", "sh", "-ec", script)
+
+    assert done.returncode == 0, done.stderr
+    before, after = (set(each.split()) for each in done.stdout.splitlines())
+    assert (len(before), len(after), after < before) == (2, 1, True)
 
 
 @pytest.mark.long

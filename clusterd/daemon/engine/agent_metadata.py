@@ -15,8 +15,10 @@ from clusterd.daemon.engine.agent_calls import AgentCalls
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.host.agent_files import (
+    TRIAL_REFUSAL,
     AgentUnreadableError,
     find_agent,
+    is_refused_in_trial,
     line_ending_problem,
     list_agents,
 )
@@ -75,6 +77,8 @@ class MetadataCache:
 
     async def _read(self, name: AgentName, until: float) -> AgentMetadata | str | None:
         """Return the metadata, an error message, or None if it is not installed."""
+        if is_refused_in_trial(name):
+            return TRIAL_REFUSAL
         if name.script_path:
             # Role `read` can name any path, which may be private or on a hung mount.
             return lsb.metadata(name, "")

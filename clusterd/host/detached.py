@@ -159,4 +159,6 @@ class DetachedSupervisor(Supervisor):
             self._watch(next(holders, 0))
 
     def _holds_lock(self, pid: int) -> bool:
-        return bool(pid) and procfs.has_open(pid, self._lock)
+        if not pid or procfs.is_in_child_namespace(pid):
+            return False  # A node in a container has a lock with the same path.
+        return procfs.has_open(pid, self._lock)

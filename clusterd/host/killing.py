@@ -3,7 +3,8 @@
 A process belongs to an instance if it is in the instance's cgroup, has the marker
 `CLUSTERD_RESOURCE=<instance>` in its environment, or has the instance's timer slack
 (`process_tracking`). All three are checked, because a process may have been moved to
-another cgroup or started with an empty environment.
+another cgroup or started with an empty environment. The processes of other nodes on
+the same machine are spared.
 """
 
 import contextlib

@@ -7,14 +7,22 @@ systemd, moves the process into its user's cgroup. The timer slack (how many nan
 a timer may fire late) is inherited through all of that. So each resource gets a unique
 slack between 50 and 100 microseconds; the kernel's default is 50.
 
-Sources: prctl(2), PR_SET_TIMERSLACK; proc(5).
+A node also sees the processes of other nodes in containers, which may have the same
+resource names and slacks. So a second variable, CLUSTERD_NODE_ID, names the node. A
+process lacks it if its environment was cleared, or if a runner before 0.5.0 started it.
+Such a process counts in another PID namespace only if the resource has created or
+entered that namespace, or has adopted a process there.
+
+Sources: prctl(2), PR_SET_TIMERSLACK; proc(5); pid_namespaces(7).
 """
 
 import contextlib
 import ctypes
 import errno
 import os
+import re
 from collections.abc import Collection, Iterator
+from functools import cached_property
 from pathlib import Path
 from urllib.parse import unquote
 from zlib import crc32
@@ -25,6 +33,7 @@ from clusterd.host.process import file_name
 _DEFAULT_SLACK, _MAX_SLACK = 50_000, 100_000
 _PR_SET_TIMERSLACK = 29
 _MARKER = b"\0CLUSTERD_RESOURCE="
+_NODE_ID = re.compile(rb"\0CLUSTERD_NODE_ID=([0-9]+-[0-9a-f]{8})\0")
 _TEARDOWN = b"\0CLUSTERD_TEARDOWN=1\0"
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -42,6 +51,17 @@ class TimerSlacks:
         """Cache for `instances_by_slack`, which only the writer may use."""
         self._spawner = directory.with_suffix(".spawner")
         self._is_registered = False
+        self._namespaces = directory.with_suffix(".namespaces")
+        """For each instance, the other PID namespaces with a process it has adopted."""
+
+    @cached_property
+    def node_id(self) -> str:
+        """What tells this node from the others that run on the same kernel.
+
+        It is derived, not stored, so the runner and the guard always agree on it.
+        """
+        path = os.fsencode(os.path.realpath(self._directory))
+        return f"{procfs.pid_namespace(os.getpid())}-{crc32(path):08x}"
 
     def get(self, instance: str) -> int | None:
         """Return an instance's timer slack; None if it has none."""
@@ -54,6 +74,9 @@ class TimerSlacks:
         """Make the slack of an instance without processes available. Raises OSError."""
         (self._directory / file_name(instance)).unlink(missing_ok=True)
         self._slacks.pop(instance, None)
+        for each in self._namespaces.glob(f"*-{file_name(instance)}"):
+            if each.name.partition("-")[2] == file_name(instance):
+                each.unlink()
 
     def instances_by_slack(self) -> dict[int, str]:
         """Return all assignments, as a map from slack to instance."""
@@ -100,16 +123,27 @@ class TimerSlacks:
         threads have no slack. Raises OSError if the slack cannot be recorded.
         """
         slack = self.get(instance) or self._allocate(instance)
+        if procfs.is_in_child_namespace(pid):
+            self._namespaces.mkdir(mode=0o700, exist_ok=True)
+            self._namespace_record(instance, pid).touch()
         for thread in procfs.threads(pid):
             with contextlib.suppress(OSError):
                 Path(f"/proc/{thread}/timerslack_ns").write_bytes(b"%d" % slack)
         return slack_of(pid) == slack or not procfs.threads(pid)
 
+    def is_adopted(self, instance: str, pid: int) -> bool:
+        """Return whether a process has the slack, in a namespace that `adopt` noted."""
+        is_noted = os.path.exists(self._namespace_record(instance, pid))  # noqa: PTH110  # It never raises.
+        return is_noted and slack_of(pid) == self.get(instance)
+
+    def _namespace_record(self, instance: str, pid: int) -> Path:
+        return self._namespaces / f"{procfs.pid_namespace(pid)}-{file_name(instance)}"
+
     def _allocate(self, instance: str) -> int:
         """Assign a slack unique on this node, and likely among nodes on a host."""
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         taken = self.instances_by_slack()
-        first = crc32(str(self._directory).encode())
+        first = crc32(self.node_id.encode())
         count = _MAX_SLACK - _DEFAULT_SLACK
         for step in range(count):
             slack = _DEFAULT_SLACK + 1 + (first % (count - 1) + step) % count
@@ -120,26 +154,64 @@ class TimerSlacks:
 
 
 class ProcessOwners:
-    """Attribute processes to some instances, by timer slack or environment marker."""
+    """Attribute this node's processes to instances, by timer slack or marker."""
 
-    def __init__(self, instances: Collection[str], timer_slacks: TimerSlacks) -> None:
-        self._instances = frozenset(instances)
+    def __init__(
+        self, instances: Collection[str] | None, timer_slacks: TimerSlacks
+    ) -> None:
+        """Look for these instances; with None, which is for the runner, for all."""
+        self._instances = None if instances is None else frozenset(instances)
         self._timer_slacks = timer_slacks
-        self._slacks = {
-            slack: name
-            for name in instances
-            if (slack := timer_slacks.get(name)) is not None
-        }
+        if instances is None:
+            self._slacks = timer_slacks.instances_by_slack()
+        else:
+            slacks = ((timer_slacks.get(name), name) for name in instances)
+            self._slacks = {slack: name for slack, name in slacks if slack is not None}
 
     def instance_of(self, pid: int) -> str:
         """Return the instance of a process; empty for others and teardown agents."""
-        environment = b"\0" + procfs.read(pid, "environ")
-        if _TEARDOWN in environment:
+        environment = _environment_of(pid)
+        instance = self._claimed_instance(pid, environment)
+        if not instance or _node_in(environment) == self._timer_slacks.node_id:
+            return instance
+        entry = procfs.namespace_entry(pid)
+        is_ours = (
+            not entry
+            or instance
+            in (self._claimed_instance(e, _environment_of(e)) for e in entry)
+            or self._timer_slacks.is_adopted(instance, pid)
+        )
+        return instance if is_ours else ""
+
+    def is_of_another_node(self, pid: int) -> bool:
+        """Return whether the environment of a process names another node."""
+        return self._names_another_node(_environment_of(pid))
+
+    def _claimed_instance(self, pid: int, environment: bytes) -> str:
+        """Return the instance by marker or slack, whatever the PID namespace."""
+        if _TEARDOWN in environment or self._names_another_node(environment):
             return ""
-        if (marked := _marker_in(environment)) in self._instances:
+        marked = _marker_in(environment)
+        if marked and (self._instances is None or marked in self._instances):
             return marked
         owner = self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
         return "" if owner and self._timer_slacks.is_spawner(pid) else owner
+
+    def _names_another_node(self, environment: bytes) -> bool:
+        node = _node_in(environment)
+        if node in ("", self._timer_slacks.node_id):
+            return False
+        # If this node is itself a resource, its forks show the ID of the outer node.
+        return node != _node_in(_environment_of(os.getpid()))
+
+
+def _environment_of(pid: int) -> bytes:
+    return b"\0" + procfs.read(pid, "environ")
+
+
+def _node_in(environment: bytes) -> str:
+    found = _NODE_ID.search(environment)
+    return found[1].decode() if found else ""
 
 
 def _identity(pid: int) -> bytes:
@@ -150,7 +222,7 @@ def _identity(pid: int) -> bytes:
 
 def marker_of(pid: int) -> str:
     """Return the CLUSTERD_RESOURCE variable of a process; empty if unset."""
-    return _marker_in(b"\0" + procfs.read(pid, "environ"))
+    return _marker_in(_environment_of(pid))
 
 
 def _marker_in(environment: bytes) -> str:

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 _CHUNK = 32_768
+_ANCESTRY_READS = 4
+"""A process's ancestry is read again if an ancestor has exited meanwhile."""
 
 
 class Activity(NamedTuple):
@@ -61,6 +63,44 @@ def activity(pid: int) -> Activity | None:
     # Page faults show the progress of a process that mostly waits for a slow disk.
     faults, ticks = int(words[7]) + int(words[9]), int(words[11]) + int(words[12])
     return Activity(words[0].decode(), faults + ticks)
+
+
+def pid_namespace(pid: int) -> int:
+    """Return the inode number of a process's PID namespace; 0 if it is unreadable."""
+    try:
+        return os.stat(f"/proc/{pid}/ns/pid").st_ino  # noqa: PTH116
+    except OSError:
+        return 0
+
+
+def is_in_child_namespace(pid: int) -> bool:
+    """Return whether a process is in a PID namespace below that of /proc."""
+    return _is_nested(read(pid, "status"))
+
+
+def namespace_entry(pid: int) -> tuple[int, ...]:
+    """Return where the ancestry of a process leaves the PID namespace of /proc.
+
+    That is its oldest ancestor in a child namespace, usually PID 1 there, and the
+    parent of that ancestor. Empty if the process is gone or in no child namespace.
+    """
+    entry: tuple[int, ...] = ()
+    for _ in range(_ANCESTRY_READS):
+        current = pid
+        while _is_nested(status := read(current, "status")):
+            entry = (current, int(_field(status, b"PPid")[0]))
+            current = entry[1]
+        if status or current in (0, pid):
+            break
+    return entry
+
+
+def _is_nested(status: bytes) -> bool:
+    return len(_field(status, b"NSpid")) > 1
+
+
+def _field(status: bytes, name: bytes) -> list[bytes]:
+    return status.partition(b"\n%s:" % name)[2].partition(b"\n")[0].split()
 
 
 def has_open(pid: int, file: Path) -> bool:

@@ -23,7 +23,7 @@ from clusterd.ocf.faults import (
     NotInstalled,
 )
 from clusterd.ocf.parent import stand_by
-from clusterd.ocf.process import MARK, Process, forget, last_with, mark_of, remember
+from clusterd.ocf.process import Process, forget, last_with, markers, remember
 from clusterd.ocf.safe_files import (
     check_path,
     make_directories,
@@ -140,7 +140,7 @@ def _environment(call: Call, what: Launch) -> dict[str, str]:
         name: value for name, value in os.environ.items() if name in _INHERITED
     }
     path = {"PATH": os.environ.get("PATH", "") or SEARCH}
-    return path | inherited | what.environment | {MARK: mark_of(call)}
+    return path | inherited | what.environment | markers(call)
 
 
 def owner(user: str, group: str = "") -> tuple[str, int, int] | None:

@@ -10,7 +10,7 @@ import os
 import signal
 
 from clusterd.ocf.call import Call
-from clusterd.ocf.process import MARK, Process, exit_status, mark_of
+from clusterd.ocf.process import Process, exit_status, markers
 from clusterd.ocf.which import find_program
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
@@ -28,7 +28,7 @@ def stand_by(call: Call) -> "NoReturn":
     link = f"{call.directory}/{NAME}"
     with contextlib.suppress(FileExistsError):
         os.symlink(find_program("sleep") or "/bin/sleep", link)  # noqa: PTH211  # pathlib costs 9 ms.
-    os.execve(link, ("sleep", "infinity"), {MARK: mark_of(call)})  # noqa: S606  # No shell.
+    os.execve(link, ("sleep", "infinity"), markers(call))  # noqa: S606  # No shell.
 
 
 def end_of(process: Process) -> str:

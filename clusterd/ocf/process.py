@@ -20,6 +20,8 @@ MARK = "CLUSTERD_RESOURCE"
 
 clusterd's runner sets it, and the guard uses it to find the processes to kill.
 """
+NODE_MARK = "CLUSTERD_NODE_ID"
+"""Environment variable that names the node; runners before 0.5.0 do not set it."""
 
 _DEAD_STATES = ("Z", "X")
 # Fields of /proc/PID/stat after the command's closing bracket, see proc(5).
@@ -138,6 +140,19 @@ def relatives(call: Call, process: Process) -> list[Process]:
 def mark_of(call: Call) -> str:
     """Return the value of the marker variable for this instance."""
     return call.environment.get(MARK, "") or call.instance
+
+
+def markers(call: Call) -> dict[str, str]:
+    """Return the variables that mark a process as this instance's, on this node."""
+    node = call.environment.get(NODE_MARK)
+    return {MARK: mark_of(call)} | ({NODE_MARK: node} if node else {})
+
+
+def is_of_another_node(call: Call, process: Process) -> bool:
+    """Return whether the environment of a process names a node other than ours."""
+    own, prefix = call.environment.get(NODE_MARK), f"{NODE_MARK}="
+    named = (each for each in environment_of(process.pid) if each.startswith(prefix))
+    return bool(own) and any(each != f"{prefix}{own}" for each in named)
 
 
 def marked(mark: str) -> list[Process]:

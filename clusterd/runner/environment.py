@@ -20,13 +20,18 @@ HA_LOGFILE and HA_LOGFACILITY are unset, so agents log to the captured stderr.
 """
 
 
-def build_environment(request: Run, settings: Settings) -> Mapping[str, str]:
+def build_environment(
+    request: Run, settings: Settings, node_id: str = ""
+) -> Mapping[str, str]:
     """Return the complete environment of a run.
 
     The request overrides the base environment, but not the CLUSTERD_* variables set
-    here: the guard finds a resource's processes by CLUSTERD_RESOURCE.
+    here: the guard finds a resource's processes by CLUSTERD_RESOURCE and
+    CLUSTERD_NODE_ID. A standalone runner is no node, and one may adopt what it starts.
     """
     ours = {"CLUSTERD_RESOURCE": request.instance}
+    if node_id and not settings.standalone:
+        ours["CLUSTERD_NODE_ID"] = node_id
     if request.watch:
         ours["CLUSTERD_WATCH"] = str(settings.watch / file_name(request.instance))
     if request.leased and settings.guard is not None:

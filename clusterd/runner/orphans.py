@@ -94,7 +94,7 @@ def _find_marked(marks: set[str], socket: Path | None) -> Iterator[int]:
 
 
 def _is_fork_of_runner(pid: int, socket: Path | None) -> bool:
-    if socket is None or pid == os.getpid():
-        return False
+    if socket is None or pid == os.getpid() or procfs.is_in_child_namespace(pid):
+        return False  # The runner of a node in a container has the same command line.
     words = interpreter_arguments(os.fsdecode(procfs.read(pid, "cmdline")).split("\0"))
     return words[:4] == ("-m", "clusterd.runner", "--socket", str(socket))

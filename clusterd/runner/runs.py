@@ -11,6 +11,7 @@ from clusterd.host.cgroups import enter_cgroup, own_cgroup, temporarily_in_cgrou
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.process import file_name, fork, kill_group, launch
+from clusterd.host.process_tracking import ProcessOwners
 from clusterd.host.runner_protocol import Exited, Response, Run, Trouble
 from clusterd.host.secret_files import SecretUnavailableError
 from clusterd.host.units import unit_of
@@ -84,9 +85,9 @@ class RunManager:
         """Return the process groups of the running agents."""
         return frozenset(each.child.pid for each in self._active.values())
 
-    def instances_by_slack(self) -> Mapping[int, str]:
-        """Return the instance that each timer slack identifies."""
-        return self._owned_objects.timer_slacks.instances_by_slack()
+    def process_owners(self) -> ProcessOwners:
+        """Return what attributes a process to any of this node's instances."""
+        return ProcessOwners(None, self._owned_objects.timer_slacks)
 
     def forget(self, instance: str) -> bool:
         """Drop a deleted instance's records; False if it still has a process.
@@ -224,7 +225,8 @@ class RunManager:
 
     def _spawn(self, job: Job, worker: Worker | None) -> StartedProcess:
         """Start an agent in its resource's cgroup, or pass the run to a worker."""
-        environment, start = build_environment(job.resolved, self._settings), job.start
+        node_id, start = self._owned_objects.timer_slacks.node_id, job.start
+        environment = build_environment(job.resolved, self._settings, node_id)
         request = job.request
         is_unit_stop = request.argv[-1] == "stop" and unit_of(request.argv, environment)
         if is_unit_stop and self._leftovers.needs_stop_action(request):

@@ -171,8 +171,8 @@ class RunnerService:
         self._server.send(hello)
 
     def _send_usage(self) -> None:
-        groups, slacks = self._runs.groups(), self._runs.instances_by_slack()
-        for each in measure(self._watch.pids(), groups, self._cgroups, slacks):
+        groups, owners = self._runs.groups(), self._runs.process_owners()
+        for each in measure(self._watch.pids(), groups, self._cgroups, owners):
             self._server.send(each)
         self._server.send(Measured())
 
@@ -263,7 +263,7 @@ class RunnerService:
             return
         if self._cgroup_events and self._cgroup_events.watch(request.instance):
             return
-        main = find_root_process(request.instance, self._runs.instances_by_slack())
+        main = find_root_process(request.instance, self._runs.process_owners())
         if main is not None:
             self._watch.watch_pid(request.instance, main)
 

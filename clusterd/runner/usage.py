@@ -9,7 +9,7 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from clusterd.host.process import file_name
-from clusterd.host.process_tracking import marker_of, slack_of
+from clusterd.host.process_tracking import ProcessOwners
 from clusterd.host.runner_protocol import Used
 
 _TICK = 1 / os.sysconf("SC_CLK_TCK")
@@ -30,7 +30,7 @@ def measure(
     watched: Mapping[str, Collection[int]],
     agents: Collection[int],
     cgroups: Path | None,
-    instances_by_slack: Mapping[int, str],
+    tracking: ProcessOwners,
 ) -> Iterator[Used]:
     """Yield one `Used` per instance that has processes.
 
@@ -44,7 +44,7 @@ def measure(
     for instance, reported in (*watched.items(), *members.items()):
         owners |= dict.fromkeys(reported, instance)
     for pid in processes:
-        _find_owner(pid, processes, owners, instances_by_slack)
+        _find_owner(pid, processes, owners, tracking)
     owned = sorted((owners[pid], pid) for pid in processes if owners[pid])
     for instance, pairs in groupby(owned, key=lambda pair: pair[0]):
         pids = tuple(pid for _, pid in pairs)
@@ -59,12 +59,13 @@ def measure(
         )
 
 
-def find_root_process(
-    instance: str, instances_by_slack: Mapping[int, str]
-) -> int | None:
+def find_root_process(instance: str, tracking: ProcessOwners) -> int | None:
     """Return the ancestor of all of an instance's processes, if there is one."""
-    own = {slack for slack, name in instances_by_slack.items() if name == instance}
-    found = {pid: each.parent for pid, each in _processes() if slack_of(pid) in own}
+    found = {
+        pid: each.parent
+        for pid, each in _processes()
+        if tracking.instance_of(pid) == instance
+    }
     first = [pid for pid, parent in found.items() if parent not in found]
     return first[0] if len(first) == 1 else None
 
@@ -73,7 +74,7 @@ def _find_owner(
     pid: int,
     processes: Mapping[int, _Process],
     owners: dict[int, str],
-    instances_by_slack: Mapping[int, str],
+    tracking: ProcessOwners,
 ) -> str:
     """Return a process's instance and cache it in `owners`; empty if none."""
     if pid not in processes:
@@ -81,8 +82,8 @@ def _find_owner(
     if pid not in owners:
         owners[pid] = ""  # Prevents a cycle if pids were reused during the scan.
         parent = processes[pid].parent
-        own = marker_of(pid) or instances_by_slack.get(slack_of(pid) or 0, "")
-        owners[pid] = own or _find_owner(parent, processes, owners, instances_by_slack)
+        own = tracking.instance_of(pid)
+        owners[pid] = own or _find_owner(parent, processes, owners, tracking)
     return owners[pid]
 
 

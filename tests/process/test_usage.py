@@ -12,6 +12,7 @@ from urllib.request import urlopen
 
 import pytest
 
+from clusterd.host.process_tracking import ProcessOwners, TimerSlacks
 from clusterd.runner.usage import measure
 from clusterd.state.documents import UsageDocument
 from tests.loopback import reserve_port
@@ -20,7 +21,6 @@ from tests.process.local_daemon import LocalDaemon, machines
 pytestmark = pytest.mark.process
 
 JOB = f"job{os.getpid()}"
-"""Unique, because the daemon attributes any process of this machine by that name."""
 CONFIGURATION = f"""\
 cluster: {{name: demo}}
 resources:
@@ -30,9 +30,10 @@ resources:
 """
 
 
-def test_process_is_attributed_by_reported_pid_or_environment() -> None:
+def test_process_is_attributed_by_reported_pid_or_environment(tmp_path: Path) -> None:
     """A running agent is not counted as part of its resource."""
     parent = "sleep 60 & echo $!; wait"
+    owners = ProcessOwners(None, TimerSlacks(tmp_path / "slacks"))
     with (
         _shell("exec sleep 60", CLUSTERD_RESOURCE="measured:1") as marked,
         _shell("exec sleep 60", CLUSTERD_RESOURCE="measured:1") as agent,
@@ -43,7 +44,9 @@ def test_process_is_attributed_by_reported_pid_or_environment() -> None:
 
         found = {
             each.instance: each.pids
-            for each in measure({"reported": (reported.pid,)}, {agent.pid}, None, {})
+            for each in measure(
+                {"reported": (reported.pid,)}, {agent.pid}, None, owners
+            )
         }
 
         assert found["measured:1"] == (marked.pid,)
@@ -65,7 +68,7 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
 
 
 def test_any_node_reports_usage_from_all_nodes() -> None:
-    """Both nodes share a machine, so both see the process."""
+    """Both nodes share a machine, but only the one that started the job counts it."""
     with machines("n1", "n2") as (first, second):
         first.bootstrap()
         assert second.join(first.token()).returncode == 0
@@ -73,13 +76,11 @@ def test_any_node_reports_usage_from_all_nodes() -> None:
         first.must("wait", "n2", "--for=online")
         _run_job(first)
 
+        (holder,) = first.resource(JOB)["nodes"]
         usages = [_usage(each) for each in (first, second)]
 
         for usage in usages:
-            assert {(each["instance"], each["node"]) for each in usage} == {
-                (JOB, "n1"),
-                (JOB, "n2"),
-            }
+            assert [(e["instance"], e["node"]) for e in usage] == [(JOB, holder)]
             (pid,) = usage[0]["pids"]
             assert Path(f"/proc/{pid}/cmdline").read_bytes() == b"sleep\x001000\x00"
             assert usage[0]["memory"] > 2**16

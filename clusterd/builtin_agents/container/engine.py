@@ -8,7 +8,7 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import AgentFault, BadArguments, Failed, NotInstalled
 from clusterd.ocf.journal import log_warning
-from clusterd.ocf.process import Process, identify, mark_of, marked
+from clusterd.ocf.process import Process, identify, is_of_another_node, mark_of, marked
 from clusterd.ocf.safe_files import check_path, make_directories
 from clusterd.ocf.termination import kill_all
 from clusterd.ocf.which import find_program
@@ -170,7 +170,8 @@ class Engine:
 
     def processes(self) -> list[Process]:
         """Return the container's processes, found without the engine."""
-        return marked(f"{MARK}={mark_of(self.call)}")
+        found = marked(f"{MARK}={mark_of(self.call)}")
+        return [each for each in found if not is_of_another_node(self.call, each)]
 
     def remove(self, patience: float) -> None:
         """Stop and remove the container; raise Failed if a process survives.

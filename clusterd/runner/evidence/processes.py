@@ -174,8 +174,11 @@ class ProcessFinder:
                 f"process {pid} is an ancestor of the clusterd process and must not be"
                 " killed"
             )
+        owners = ProcessOwners(None, self._timer_slacks)
+        if owners.is_of_another_node(pid):
+            raise AdoptionError(f"process {pid} was started by another node")
         slacks = self._timer_slacks.instances_by_slack()
-        if other := slacks.get(slack_of(pid) or 0):
+        if owners.instance_of(pid) and (other := slacks.get(slack_of(pid) or 0)):
             raise AdoptionError(f"process {pid} also belongs to resource {other}")
         # systemd may restart a service whose processes are killed. A service that has
         # other processes as well (cron, another cluster manager) only launched it.

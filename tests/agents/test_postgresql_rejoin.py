@@ -1,4 +1,4 @@
-"""The example's rejoin command, against two real PostgreSQL servers on Unix sockets."""
+"""The example's scripts, against two real PostgreSQL servers on Unix sockets."""
 
 import os
 import shutil
@@ -194,3 +194,39 @@ def test_data_is_not_replaced_with_another_database(servers):
     assert (code, "another database" in printed) == (2, True)
     first.control("start")
     assert first.sql("TABLE t") == ["1", "99"]
+
+
+def check(server):
+    script = SCRIPT.with_name("check.sh").read_text()
+    done = run("sh", "-c", script, "check.sh", BIN, server.config, check=False)
+    assert (done.returncode, done.stderr) == (1 if done.stdout else 0, "")
+    return done.stdout
+
+
+def test_paused_replica_is_reported_and_shows_the_timeline_it_receives(
+    servers, tmp_path
+):
+    first, second = servers
+    (tmp_path / "pg_ctl").symlink_to(BIN / "pg_ctl")
+    wrapper = shutil.copy(SCRIPT.with_name("controldata.sh"), tmp_path)
+
+    def timeline(*words):
+        printed = subprocess.check_output([wrapper, *words], text=True)
+        return printed.partition("checkpoint's TimeLineID:")[2].split()[0]
+
+    assert (check(first), check(second)) == ("", "")
+    first.sql(
+        "ALTER SYSTEM SET max_locks_per_transaction = 99",
+        "ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'",
+    )
+    run("touch", first.data / "standby.signal")  # As the agent restarts a primary.
+    first.control("restart")
+    first.control("promote")
+    wait_until("the pause", lambda: check(second), timeout=60)
+
+    reason = "max_locks_per_transaction is 64, below the primary's 99"
+    assert reason in check(second)
+    assert "replace * in synchronous_standby_names" in check(first)
+    assert (timeline(second.data), timeline("-D", second.data)) == ("2", "1")
+    second.control("stop", "-m", "immediate")
+    assert reason in check(second)

@@ -1,15 +1,18 @@
 """The PostgreSQL how-to loses no row beside other WAL receivers or paused replicas."""
 
 import json
+import re
+from dataclasses import replace
 
 import pytest
+import yaml
 
 from scripts.lab.waiting import wait_until
 from tests.lab.databases import faults
-from tests.lab.databases.kinds import KINDS
+from tests.lab.databases.kinds import EXAMPLE, KINDS, PAGE
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import running_site
-from tests.lab.howto.page import TIMEOUT, shell
+from tests.lab.howto.page import TIMEOUT, section, shell
 
 pytestmark = [
     pytest.mark.lab,
@@ -19,6 +22,7 @@ pytestmark = [
 ]
 
 RESTART = "clusterctl resource restart db --rolling --yes --wait"
+POSTMASTER = "head -n 1 ~postgres/15/main/postmaster.pid"
 PAUSED = (
     "cannot fail over: replay is paused because max_connections is 100, below the"
     " primary's 200"
@@ -130,17 +134,34 @@ def test_paused_replicas_fail_over_once_their_limit_is_raised(site):
     assert site.result().lost == 0
 
 
-def test_rolling_restarts_end_a_pause_and_lower_the_limit_again(site):
-    primary = site.primary()
-    replicas = site.others(primary)
-    raise_limit_except_on(site, *replicas)
+def test_earlier_setup_is_corrected_while_it_runs_and_then_changes_a_limit(tmp_path):
+    earlier = yaml.safe_load(EXAMPLE.read_text())
+    earlier["resources"]["postgres"]["params"]["bindir"] = "/usr/lib/postgresql/15/bin"
+    del earlier["resources"]["replication"], earlier["clones"]["replication-checks"]
+    kind = replace(KINDS["pgsqlms"], configuration=earlier)
+    with running_site(tmp_path, kind, Clusterd()) as site:
+        primary, before = site.primary(), site.hosts.on_all(POSTMASTER)
 
-    for value, hosts in ((200, replicas), (50, [primary]), (50, replicas)):
-        set_max_connections(value, *hosts)
+        shell(primary, f"clusterctl config apply {EXAMPLE} --yes --wait")
+        assert (site.primary(), site.hosts.on_all(POSTMASTER)) == (primary, before)
+
+        raise_limit_except_on(site, *site.others(primary))
+        set_max_connections(200, *site.others(primary))
         shell(primary, RESTART)
-        faults.sql(primary, "CHECKPOINT")
         site.await_whole()
+        lower_limit(site, 50)
 
-    values = {faults.sql(e, "SHOW max_connections") for e in site.hosts.rack.hosts}
-    assert (values, site.result().lost) == ({"50"}, 0)
-    assert "failed on" not in shell(primary, "clusterctl history db")
+        values = {faults.sql(e, "SHOW max_connections") for e in site.hosts.rack.hosts}
+        assert (values, site.result().lost) == ({"50"}, 0)
+        assert "failed on" not in shell(primary, "clusterctl history db")
+
+
+def lower_limit(site, value):
+    """Run the two indented blocks of the how-to."""
+    text, primary = section(PAGE, "Change a setting"), site.primary()
+    by_hand, by_the_cluster = re.findall(r"    clusterctl maintenance.*\n.*\n", text)
+    set_max_connections(value, *site.hosts.rack.hosts)
+    shell(primary, by_hand)
+    site.await_service()
+    site.await_copies()
+    shell(primary, by_the_cluster)

@@ -49,6 +49,8 @@ class RunAgent:
     """The stop operation has `on-fail: ignore`, so leftovers do not fail it."""
     command: str = ""
     """A shell command to run in place of the agent."""
+    waives_failed_stop: bool = False
+    """An operator has overridden the failed stop, so this probe is believed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

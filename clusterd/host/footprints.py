@@ -9,6 +9,7 @@ import json
 from contextlib import closing
 from dataclasses import asdict, dataclass
 from pathlib import Path
+from urllib.parse import unquote
 
 from clusterd.host.agent_addresses import remove_address
 from clusterd.host.files import write_atomically
@@ -111,6 +112,13 @@ class Footprints:
             return None
         except (ValueError, KeyError, TypeError) as error:
             raise OSError(f"the footprint of {instance} is unreadable") from error
+
+    def objects_of_others(self, instance: str) -> list[HostObject]:
+        """Return the objects in all other footprints. Raises OSError."""
+        names = {unquote(e.name) for e in self._directory.iterdir()} - {instance}
+        return [
+            e for found in filter(None, map(self.read, names)) for e in found.objects
+        ]
 
     def write(self, instance: str, footprint: Footprint) -> None:
         """Create or replace a footprint. Raises OSError."""

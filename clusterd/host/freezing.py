@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from clusterd.host import procfs
-from clusterd.host.cgroups import FROZEN
+from clusterd.host.cgroups import FROZEN, is_populated
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.process import file_name
 from clusterd.host.process_tracking import ProcessOwners
@@ -38,7 +38,10 @@ class ProcessFreezer:
         """
         self._groups, self._blocked = [], []
         for instance in instances:
-            for group in self._block_and_locate(instance):
+            groups = self._block_and_locate(instance)
+            if not any(map(is_populated, groups)):
+                raise OSError(f"{instance} has no process in its cgroup")
+            for group in groups:
                 self._groups.append(group)
                 _freeze_cgroup(group, has_time)
         if instances:
@@ -71,6 +74,8 @@ class ProcessFreezer:
             facts = unit.facts()
             if not unit.is_blocked or facts is None or facts.is_starting:
                 raise OSError(f"{unit.unit} cannot be kept from starting")
+            if facts.outside:  # The log may not have its new class yet.
+                raise OSError(f"{unit.unit} works outside its cgroup: {facts.outside}")
             groups += unit.cgroups(facts)
         return [each for each in groups if each.is_dir()]
 

@@ -263,6 +263,7 @@ class RunnerClient:
             recheck=effect.recheck,
             release=effect.release,
             ignores_failed_stop=effect.ignores_failed_stop,
+            waives_failed_stop=effect.waives_failed_stop,
         )
         self._send(request)
 

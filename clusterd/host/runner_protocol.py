@@ -44,6 +44,8 @@ class Run:
     `ignores_failed_stop` stay as they were last sent."""
     ignores_failed_stop: bool = False
     """The stop operation has `on-fail: ignore`: leftovers do not fail it."""
+    waives_failed_stop: bool = False
+    """An operator has overridden the failed stop, so this probe is believed."""
 
     @property
     def is_exclusive(self) -> bool:

@@ -27,6 +27,9 @@ from clusterd.agents.unit_name import UNIT_PROGRAM, full_name, template
 from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
 from clusterd.host.unit_files import drop_in_directory, real_name
 
+REPEATED_STOP_PREFIX = "clusterd-stop-"
+"""Names the transient units in which stop commands are repeated."""
+
 _BLOCK_FILE = "clusterd-called-off-its-start"
 _ARMED_FILE = "clusterd-starts-it"
 _RECORD_FILE = "clusterd-record.json"
@@ -54,11 +57,12 @@ class UnitFacts:
 
     name: str
     cgroups: tuple[Path, ...] = ()
-    """The `ControlGroup` of the unit and of its worker units."""
+    """The `ControlGroup` of the unit and of its worker units, and its `scopes`."""
     has_processes: bool = False
     """Killing these cgroups ends the resource; no part of it needs its stop action."""
     paths: tuple[str, ...] = ()
-    """Absolute paths in the `Exec` lines; `What` and `Where` of mount units."""
+    """Absolute paths in the `Exec` lines; `What` and `Where` of mount units; the
+    arguments of `ip` and the like in its start scripts."""
     units: tuple[str, ...] = ()
     """The real names of the unit and its workers. A template means all instances."""
     running: tuple[str, ...] = ()
@@ -68,8 +72,18 @@ class UnitFacts:
     configures: tuple[str, ...] = ()
     """The words of the `Exec` lines that run `ip`, `ifconfig` or `mount`, which name
     the addresses, interfaces and mounts that it adds."""
-    killed_stop: str = ""
-    """A stop command that was killed. systemd forgets that at a reload."""
+    needs_stop: bool = False
+    """It has run since its last successful stop, and killing does not end it."""
+    outside: str = ""
+    """Why some of its work may be outside its cgroups: `it runs docker`."""
+    client: str = ""
+    """The program through which it runs work that can outlive its processes."""
+    scopes: tuple[Path, ...] = ()
+    """The cgroups of the scopes that were made for its processes."""
+    appeared: tuple[Path, ...] = ()
+    """The cgroups that appeared during its start. Anybody may have made them."""
+    is_start_examined: bool = False
+    """`appeared` is complete."""
 
 
 class UnitLease:
@@ -198,7 +212,12 @@ class UnitLease:
                 running=tuple(fields["running"]),
                 is_starting=fields["is_starting"],
                 configures=tuple(fields.get("configures", ())),
-                killed_stop=fields.get("killed_stop", ""),
+                needs_stop=fields.get("needs_stop", False),
+                outside=fields.get("outside", ""),
+                client=fields.get("client", ""),
+                scopes=tuple(map(Path, fields.get("scopes", ()))),
+                appeared=tuple(map(Path, fields.get("appeared", ()))),
+                is_start_examined=fields.get("is_start_examined", False),
             )
         except (KeyError, TypeError) as error:
             raise ValueError(
@@ -213,6 +232,14 @@ def unit_of(argv: Sequence[str], environment: Mapping[str, str]) -> str:
     if environment.get("OCF_RESOURCE_TYPE") == _UNIT_AGENT:
         return full_name(environment.get("OCF_RESKEY_unit", "")) or ""
     return ""
+
+
+def recorded_units() -> Iterator[str]:
+    """Yield the names of all units that have a record, and of their workers."""
+    pattern = drop_in_directory("*")
+    for file in pattern.parent.glob(f"{pattern.name}/{_RECORD_FILE}"):
+        if facts := UnitLease(file.parent.stem).facts():
+            yield from facts.units
 
 
 def find_cgroups(units: Iterable[str]) -> Iterator[Path]:

@@ -104,8 +104,8 @@ that are owed, and failed notifications and promotions. Before, a demote ended a
 failure, and only the coordinator knew of the post-notifications."""
 
 FAILED_STOP_FORMAT = 5
-"""A failed stop is remembered until a stop succeeds, the machine reboots or an operator
-overrides it. Before, a probe that found the resource stopped ended it."""
+"""A cleanup can override the failed stop that a node remembers, and the probe that
+fails after a plain cleanup is not counted. Before, only a stop or a reboot ends it."""
 
 SELF_RESET_FORMAT = 5
 """The guard can reset its host to enforce the bound of class `stop`. Before, only a

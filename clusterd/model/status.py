@@ -250,6 +250,9 @@ class NodeHistory:
     the same kind clears one (log format 5)."""
     demoted_for: str = ""
     """The operation ID of a `failure` that has outlasted a demote (log format 5)."""
+    is_stop_waived: bool = False
+    """An operator has overridden a failed stop. This concerns only the first probe,
+    while `last` is None (`FAILED_STOP_FORMAT`)."""
 
     @property
     def needs_probe(self) -> bool:

@@ -376,6 +376,8 @@ class ResourceHost:
             run = replace(
                 run, recheck=is_wanted and state.format >= MONITOR_EVIDENCE_FORMAT
             )
+        if history is not None and history.is_stop_waived and history.last is None:
+            run = replace(run, waives_failed_stop=True)
         primitive = state.configuration.primitive(name)
         if primitive is None:
             return run  # A removed resource keeps its last settings.

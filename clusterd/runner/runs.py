@@ -228,9 +228,8 @@ class RunManager:
         node_id, start = self._owned_objects.timer_slacks.node_id, job.start
         environment = build_environment(job.resolved, self._settings, node_id)
         request = job.request
-        is_unit_stop = request.argv[-1] == "stop" and unit_of(request.argv, environment)
-        if is_unit_stop and self._leftovers.needs_stop_action(request):
-            environment = {**environment, "CLUSTERD_NEEDS_STOP": "1"}
+        if unit_of(request.argv, environment):
+            environment = {**environment, **self._leftovers.unit_variables(request)}
         cgroup = self._cgroup_of(job)
         if worker is not None:
             try:

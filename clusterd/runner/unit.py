@@ -7,7 +7,8 @@ it is run for the action, and its exit code counts.
 
 CLUSTERD_GUARD is set for exclusive resources. Those stay blocked after a stop (see
 `host.units`), and no process of theirs may outlive it. CLUSTERD_NEEDS_STOP is set if
-killing does not end the resource; its stop then fails if a stop command was killed.
+killing does not end the resource, and CLUSTERD_KILL_SUFFICES if the operator says that
+it does; see `unit_stop`. CLUSTERD_STOP_WAIVED makes `status` forget a failed stop.
 """
 
 import os
@@ -30,13 +31,20 @@ from clusterd.host.unit_drop_ins import (
     write_drop_in,
 )
 from clusterd.host.unit_files import is_systemd_running
-from clusterd.host.units import UnitLease
+from clusterd.host.units import UnitFacts, UnitLease
 from clusterd.runner.unit_errors import (
     BusUnavailableError,
     EnforcementError,
     SystemdError,
 )
+from clusterd.runner.unit_evidence import observe
 from clusterd.runner.unit_family import CLUSTER_UNITS, DOWN, UP, Family, Unit
+from clusterd.runner.unit_stop import (
+    ServiceStop,
+    forget_stop,
+    has_unfinished_stop,
+    waive_stop,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -112,6 +120,10 @@ def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
         state = unit.get("LoadState")
         # A unit can go on running after its file was removed or masked.
         if state in _ABSENT and not (action == "stop" and unit.state not in DOWN):
+            if os.environ.get("CLUSTERD_STOP_WAIVED"):
+                forget_stop(unit.name)
+            if action == "stop" and has_unfinished_stop(unit.name):
+                return _fail(f"cannot repeat the stop of {name}: load state is {state}")
             if script:
                 return _run_script(script, action)
             return _not_installed(action, f"{name}: load state is {state}")
@@ -142,6 +154,8 @@ class _Resource:
 
     def status(self) -> int:
         """Report the state; put an exclusive unit that runs under the lease."""
+        if unstopped := self._unstopped():
+            return _fail(unstopped, UNKNOWN)
         if self._script:
             code = _run_script(self._script, "status")
             if code == RUNNING and self._unit.state in DOWN:
@@ -151,6 +165,8 @@ class _Resource:
         if _is_exclusive() and self._is_active():
             self._enforce()  # Before waiting: the lease may end meanwhile.
         code, reason = self._health()
+        if code == DEAD and (unstopped := self._unstopped()):  # It was deactivating.
+            return _fail(unstopped, UNKNOWN)
         if _is_exclusive():
             if code != DEAD:
                 self._enforce()
@@ -173,6 +189,8 @@ class _Resource:
                 " the resource"
             )
         self._lease.record(replace(family.facts(self._name), is_starting=True))
+        for each in family.members:
+            forget_stop(each.name)
         if self._lease.is_blocked:
             for each in family.members:
                 self._bus.reset_failed(each.name)
@@ -184,7 +202,7 @@ class _Resource:
         code = self._start_units()
         if self._script and code == DONE and self._unit.state in DOWN:
             return self._without_unit()
-        self._lease.record(family.facts(self._name))
+        self._lease.record(observe(self._bus, family, self._name, None))
         if code != DONE:
             return code
         health, reason = self._health()
@@ -202,7 +220,12 @@ class _Resource:
             except (EnforcementError, OSError) as error:  # It must still be stopped.
                 _log(f"cannot prevent systemd from starting {self._name}: {error}")
         units = self._family.instances()
+        facts = self._observe()
         groups = {group for each in units if (group := each.cgroup())}
+        if _is_exclusive():
+            with suppress(OSError):  # A full /run must not fail a stop.
+                self._lease.record(facts)
+        stops = self._checked_stops(units, facts)
         is_shutdown = self._bus.is_shutting_down()
         code = DONE
         if self._script and not is_shutdown:
@@ -215,14 +238,13 @@ class _Resource:
             if self._write_drop_in(self._unit, ordered=False):
                 self._bus.reload()
             code = _run_script(self._script, "stop")
+        failures = [failure for each in stops if (failure := each.finish())]
         if _is_exclusive():
-            self._kill_leftovers(groups)
-            if killed := self._killed_stop_command(units):
-                return _fail(
-                    f"{killed} was killed, so the unit may not have cleaned up; check"
-                    f" that, then run `systemctl reset-failed {killed.split()[-1]}`"
-                )
-            with suppress(OSError):  # A full /run must not fail a stop.
+            self._kill_leftovers({*groups, *facts.scopes})
+        if failures:
+            return _fail(failures[0])
+        if _is_exclusive():
+            with suppress(OSError):
                 self._record(is_running=False)
         else:
             self._remove_cluster_control()
@@ -237,19 +259,39 @@ class _Resource:
             return DONE
         return _fail(f"{self._name}: reload job failed with result `{result}`")
 
-    def _killed_stop_command(self, units: Sequence[Unit]) -> str:
-        """Describe a killed stop command, for as long as its unit is `failed`."""
-        if not os.environ.get("CLUSTERD_NEEDS_STOP"):
-            return ""
-        failed = [each for each in units if each.state == "failed"]
+    def _checked_stops(
+        self, units: Sequence[Unit], facts: UnitFacts
+    ) -> list[ServiceStop]:
+        """Return the stops whose commands count, because a successor waits for them."""
+        is_needed = bool(os.environ.get("CLUSTERD_NEEDS_STOP"))
+        if os.environ.get("CLUSTERD_KILL_SUFFICES") or not (
+            is_needed or _is_exclusive()
+        ):
+            for each in units:
+                forget_stop(each.name)
+            return []
+        return [
+            ServiceStop(self._bus, each, facts, is_needed=is_needed or facts.needs_stop)
+            for each in units
+            if each.kind == "service"
+        ]
+
+    def _unstopped(self) -> str:
+        """Return why a unit that is down still needs a stop; empty if it does not."""
         known = self._lease.facts()
-        if failed and known and known.killed_stop:
-            return known.killed_stop
-        killed = next(filter(None, (e.killed_stop_command() for e in failed)), "")
-        if killed and known:
-            with suppress(OSError):
-                self._lease.record(replace(known, killed_stop=killed))
-        return killed
+        if known is None or self._is_active():
+            return ""
+        services = [each for each in self._family.members if each.kind == "service"]
+        if os.environ.get("CLUSTERD_STOP_WAIVED"):
+            for each in services:
+                waive_stop(each)
+            return ""
+        for each in services:
+            if has_unfinished_stop(each.name):
+                return f"the last stop of {each.name} has failed"
+            if _is_exclusive() and known.needs_stop and each.state == "failed":
+                return each.describe()
+        return ""
 
     def _is_active(self) -> bool:
         return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))
@@ -264,23 +306,29 @@ class _Resource:
             if is_up:
                 reason = daemons[0].describe()
             is_up = any(state in UP for state in states.values())
+        known = self._lease.facts()
         if not is_up:
-            groups = (each.cgroup() for each in (unit, *daemons))
+            groups = [each.cgroup() for each in (unit, *daemons)]
+            groups += known.scopes if known else ()
             if _is_exclusive() and any(map(is_populated, filter(None, groups))):
                 return UNKNOWN, f"{reason}, but some of its processes are still running"
             return DEAD, reason
-        known = self._lease.facts()
         for each, state in states.items():
             if state == "failed" and known and each.name in known.running:
                 return UNKNOWN, each.describe()
         return RUNNING, ""
 
     def _record(self, *, is_running: bool) -> None:
-        facts, known = self._family.facts(self._name), self._lease.facts()
-        if is_running and known:
-            running = tuple(sorted({*facts.running, *known.running}))
-            facts = replace(facts, running=running)
+        facts = self._observe() if is_running else self._family.facts(self._name)
         self._lease.record(facts)
+
+    def _observe(self) -> UnitFacts:
+        known = self._lease.facts()
+        facts = observe(self._bus, self._family, self._name, known)
+        is_starting = known is not None and known.is_starting
+        return replace(
+            facts, is_starting=is_starting and self._unit.state not in (*UP, *DOWN)
+        )
 
     def _without_unit(self) -> int:
         """Drop the record: the init script runs its service without the unit."""

@@ -7,6 +7,7 @@ org.freedesktop.systemd1(5).
 import contextlib
 import time
 from collections import deque
+from collections.abc import Mapping
 
 from jeepney import (  # type: ignore[import-untyped]  # It ships no types.
     DBusAddress,
@@ -23,6 +24,9 @@ from jeepney.io.blocking import (  # type: ignore[import-untyped]  # It ships no
 )
 
 from clusterd.runner.unit_errors import BusUnavailableError, SystemdError
+
+Variant = tuple[str, object]
+"""A D-Bus signature and a value."""
 
 _SYSTEMD = "org.freedesktop.systemd1"
 _MANAGER = DBusAddress(
@@ -76,6 +80,11 @@ class Bus:
 
     def get(self, path: str, interface: str, name: str) -> object:
         """Return a property of an interface such as `Unit`; None if it is unknown."""
+        variant = self.get_variant(path, interface, name)
+        return None if variant is None else variant[1]
+
+    def get_variant(self, path: str, interface: str, name: str) -> Variant | None:
+        """Return a property with its signature; None if it is unknown."""
         place = DBusAddress(path, _SYSTEMD, interface=f"{_SYSTEMD}.{interface}")
         try:
             variant = self._call(Properties(place).get(name))[0]
@@ -84,7 +93,12 @@ class Bus:
                 return None
             raise
         assert isinstance(variant, tuple), "a variant is its signature and its value"
-        return variant[1]
+        return variant
+
+    def keep_loaded(self, unit: str) -> None:
+        """Keep systemd from discarding a unit's results while we are connected."""
+        with contextlib.suppress(SystemdError):
+            self._call(new_method_call(_MANAGER, "RefUnit", "s", (unit,)))
 
     def is_shutting_down(self) -> bool:
         """Return whether the host is being shut down or rebooted."""
@@ -108,7 +122,15 @@ class Bus:
 
     def job(self, method: str, unit: str, mode: str = "replace") -> str:
         """Queue a job for a unit, wait for it and return its result."""
-        request = new_method_call(_MANAGER, method, "ss", (unit, mode))
+        return self._run_job(new_method_call(_MANAGER, method, "ss", (unit, mode)))
+
+    def run_transient(self, unit: str, settings: Mapping[str, Variant]) -> None:
+        """Create a transient unit, and wait for its start job."""
+        body: tuple[object, ...] = (unit, "fail", list(settings.items()), [])
+        signature = "ssa(sv)a(sa(sv))"
+        self._run_job(new_method_call(_MANAGER, "StartTransientUnit", signature, body))
+
+    def _run_job(self, request: Message) -> str:
         job = self._job = str(self._call(request)[0])
         while True:
             for message in self._receive_signals():

@@ -6,8 +6,8 @@ have their work done by other units. docs/explanation/systemd-units.md has the r
 """
 
 import os
-import signal
 from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
@@ -16,6 +16,7 @@ from clusterd.host.cgroups import cgroup_mount_point, is_populated
 from clusterd.host.unit_drop_ins import DAEMON_UNIT, is_resource
 from clusterd.host.unit_files import TRIGGER_KINDS
 from clusterd.host.units import UnitFacts
+from clusterd.runner.evidence.launchers import programs_in, script_lines, words_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,11 +30,51 @@ CLUSTER_UNITS = frozenset({DAEMON_UNIT, "clusterd-drain.service"})
 
 _WANTS = ("Wants", "Requires", "BindsTo", "Upholds")
 _WANTED_BY = ("WantedBy", "RequiredBy", "BoundBy", "UpheldBy")
-_START_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStartPost")
-_STOP_COMMANDS = ("ExecStop", "ExecStopPost")
+START_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStartPost")
+STOP_COMMANDS = ("ExecStop", "ExecStopPost")
 _NO_OPS = ("true", "echo")
 _HOST_TOOLS = frozenset({"ip", "ifconfig", "mount"})
 _WORKER_KINDS = ("service", "target", "mount", *TRIGGER_KINDS)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Command:
+    """One command of an `Exec` setting, and how its last run ended."""
+
+    setting: str
+    position: int
+    program: str
+    argv: tuple[str, ...]
+    flags: tuple[str, ...]
+    began: int
+    """Monotonic microseconds; 0 if it has not run."""
+    code: int
+    """`CLD_EXITED` or the like; 0 if no result is known."""
+    status: int
+    accepted: tuple[int, ...]
+    """The exit statuses that mean success."""
+
+    @property
+    def key(self) -> str:
+        """Identifies it within its unit, also after an operator has corrected it."""
+        return f"{self.setting} {self.position}"
+
+    @property
+    def may_fail(self) -> bool:
+        """Whether it has the prefix `-`."""
+        return "ignore-failure" in self.flags
+
+    @property
+    def is_killed(self) -> bool:
+        """Whether a signal has ended it."""
+        return self.code in (os.CLD_KILLED, os.CLD_DUMPED)
+
+    @property
+    def has_succeeded(self) -> bool:
+        """Whether it has run to its end, with a status that the unit accepts."""
+        return self.code == os.CLD_EXITED and (
+            self.may_fail or self.status in self.accepted
+        )
 
 
 class Unit:
@@ -65,6 +106,16 @@ class Unit:
     def state(self) -> str:
         """The current `ActiveState`."""
         return str(self.get("ActiveState"))
+
+    @property
+    def began(self) -> float:
+        """The monotonic time at which its last start began; 0 if it is unknown."""
+        return float(self.get("InactiveExitTimestampMonotonic")) / 1e6
+
+    @property
+    def became_active(self) -> float:
+        """The monotonic time at which a start last succeeded; 0 if it is unknown."""
+        return float(self.get("ActiveEnterTimestampMonotonic")) / 1e6
 
     @property
     def has_job(self) -> bool:
@@ -100,7 +151,7 @@ class Unit:
     def does_nothing(self) -> bool:
         """Whether it is a wrapper whose own start has no effect."""
         return self.is_wrapper and all(
-            Path(argv[0]).name in _NO_OPS for argv in self.commands(*_START_COMMANDS)
+            Path(argv[0]).name in _NO_OPS for argv in self.commands(*START_COMMANDS)
         )
 
     @property
@@ -113,6 +164,31 @@ class Unit:
         lines = (line for each in settings for line in self.specific(each) or ())
         return [[program, *argv[1:]] for program, argv, *_ in lines]
 
+    def results(self, *settings: str) -> list[Command]:
+        """Return the commands of these `Exec` settings with their last results."""
+        return [
+            Command(
+                setting=setting,
+                position=position,
+                program=program,
+                argv=tuple(argv),
+                flags=tuple(flags),
+                began=began,
+                code=code,
+                status=status,
+                accepted=(0, *self.specific("SuccessExitStatus")[0]),
+            )
+            for setting in settings
+            for position, line in enumerate(self.specific(f"{setting}Ex") or ())
+            for program, argv, flags, _, began, *_, code, status in [line]
+        ]
+
+    def code(self, *settings: str) -> Iterator[str]:
+        """Yield the command lines of these settings, and the lines of their scripts."""
+        for argv in self.commands(*settings):
+            yield " ".join(argv)
+            yield from script_lines(argv)
+
     def cgroup(self) -> Path | None:
         """Return its cgroup; None if it has none, or the host has no cgroup v2."""
         group = self.specific("ControlGroup")
@@ -122,11 +198,17 @@ class Unit:
             return None
 
     def paths(self) -> Iterator[str]:
-        """Yield the absolute paths in its command lines, or those of its mount."""
+        """Yield the absolute paths in its command lines, or those of its mount.
+
+        Also yield the arguments of `ip` and the like in its start scripts.
+        """
+        for code in self.code(*START_COMMANDS):
+            if programs_in([code]) & _HOST_TOOLS:
+                yield from words_of(code)
         if self.kind == "mount":
             words = [self.specific("What"), self.specific("Where")]
         else:
-            lines = self.commands(*_START_COMMANDS, *_STOP_COMMANDS)
+            lines = self.commands(*START_COMMANDS, *STOP_COMMANDS)
             words = [word for line in lines for each in line for word in each.split()]
         for word in words:
             path = word.rpartition("=")[2].strip("\"';")
@@ -137,20 +219,10 @@ class Unit:
         """Yield the words of the commands that may add an address, link or mount."""
         if self.kind == "mount":
             yield from self.paths()
-        for line in self.commands(*_START_COMMANDS):
+        for line in self.commands(*START_COMMANDS):
             words = [word.strip("\"';") for each in line for word in each.split()]
             if any(Path(word).name in _HOST_TOOLS for word in words):
                 yield from words
-
-    def killed_stop_command(self) -> str:
-        """Describe a stop command that SIGKILL or a timeout ended; empty if none."""
-        for setting in _STOP_COMMANDS:
-            for program, *_, code, status in self.specific(setting) or ():
-                if code == os.CLD_KILLED and (
-                    status == signal.SIGKILL or self.specific("Result") == "timeout"
-                ):
-                    return f"{setting}={program} of {self.name}"
-        return ""
 
     def needs_stop(self) -> bool:
         """Return whether killing its processes would leave a part of it active."""
@@ -161,7 +233,7 @@ class Unit:
             # `ExecStopPost=` runs in the unit's cgroup, where the guard would kill it.
             cleanup = self.commands("ExecStopPost")
             return any(Path(argv[0]).name not in (*_NO_OPS, "rm") for argv in cleanup)
-        stops = self.commands(*_STOP_COMMANDS)
+        stops = self.commands(*STOP_COMMANDS)
         return any(Path(argv[0]).name not in _NO_OPS for argv in stops)
 
 
@@ -214,11 +286,12 @@ class Family:
         active = [each for each in members if each.state in UP]
         # A trigger among the workers is harmless once its service is blocked.
         essential = [e for e in active if e is self.main or e.kind not in TRIGGER_KINDS]
+        needs_stop = any(each.needs_stop() for each in essential)
         return UnitFacts(
             name=name,
             cgroups=groups,
-            has_processes=any(map(is_populated, groups))
-            and not any(each.needs_stop() for each in essential),
+            has_processes=any(map(is_populated, groups)) and not needs_stop,
+            needs_stop=needs_stop,
             paths=tuple(sorted({path for each in members for path in each.paths()})),
             units=tuple(each.name for each in self.members),
             running=tuple(each.name for each in self.daemons if each in active),

@@ -15,6 +15,7 @@ from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
 from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fail_counts import advance_backoff
+from clusterd.state.failed_stops import apply_cleanup
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.files import remove_file, roll_back_file, set_file
 from clusterd.state.formats import finalize
@@ -29,7 +30,7 @@ from clusterd.state.rejoins import track_rejoins
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
-from clusterd.state.results import clean_up, forget, record
+from clusterd.state.results import forget, record
 from clusterd.state.rollouts import set_rollouts
 from clusterd.state.runtime_constraints import set_constraint
 from clusterd.state.secrets import set_secret, update_unloaded
@@ -91,7 +92,7 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
         case commands.Restart():
             return restart(state, command)
         case commands.CleanUp():
-            return clean_up(state, command)
+            return apply_cleanup(state, command)
         case commands.Forget():
             return forget(state, command)
         case commands.Backoff():

@@ -145,6 +145,8 @@ class CleanUp:
     node: NodeName | None = None
     author: str = ""
     wall: float = 0.0
+    waives_stops: bool = False
+    """The operator confirms that what failed to stop is gone (`FAILED_STOP_FORMAT`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

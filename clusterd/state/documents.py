@@ -71,6 +71,7 @@ ProblemKind = Literal[
     "resource-degraded",
     "resource-unmonitored",
     "removed-stop-failed",
+    "stop-left-address",
     "earlier-failure",
     "restart-loop",
     "reload-failed",

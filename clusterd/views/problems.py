@@ -68,6 +68,7 @@ from clusterd.views.protection import watchdog_problems
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
+from clusterd.views.stops import leftover_problems, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 _LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
@@ -112,6 +113,7 @@ def problems(
         *restart_loops(state),
         *_resources(shown, resources, failed),
         *removed_problems(state),
+        *leftover_problems(state),
         *_refused_reloads(state),
         *_failed_notifications(state),
     ]
@@ -435,6 +437,9 @@ def _failure_hint(resource: Resource, state: Replicated, failed: Failed) -> str:
     found = _failures_of(resource, failed)
     if repair := repair_hint(state, resource, [each.count.node for each in found]):
         return f"{repair}, then: {cleanup}"
+    for each in found:
+        if override := override_hint(state, resource.name, each.count.node):
+            return f"correct the cause, then: {cleanup}; {override}"
     fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
     if not fatal:
         return cleanup
@@ -582,6 +587,8 @@ def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
         hint = f"correct the cause, then: clusterctl cleanup {name}"
         if all(_is_retried(state, each) for each in results):
             hint = "correct the cause; the stop is retried automatically"
+        if override := override_hint(state, name, last.node):
+            hint += f"; {override}"
         text = f"{name} was removed, but may still be running on {nodes}"
         since = last.finished_wall
         yield problem("removed-stop-failed", "error", name, text, cause, hint, since)

@@ -36,6 +36,7 @@ pytestmark = [
 
 TREE = Path(__file__).resolve().parents[2]
 DAEMON = "setsid sleep 1000 >/dev/null 2>&1 &"
+ONESHOT = ("Type=oneshot", "RemainAfterExit=yes", "ExecStart=true")
 CGROUPS = "/sys/fs/cgroup/resources"
 OWN_CGROUP = "/sys/fs/cgroup/children"
 KILL = """
@@ -100,7 +101,7 @@ class Node:
 
     def unit(self, name, action, **fields):
         argv = (sys.executable, "-m", UNIT_PROGRAM, name, action)
-        is_probe = action != "stop"
+        is_probe = action != "stop" and not fields.get("recheck")
         return self.result(self.send(name, argv, inspect=is_probe, fields=fields))
 
     def stop(self, instance, script="true", **fields):
@@ -621,7 +622,7 @@ def test_what_only_appears_during_a_start_is_left_alone(node, name, disk):
     healthy = node.stop(name, timeout=20.0)
 
     assert len(failed.leftovers) == 3
-    assert (healthy.status, healthy.leftovers) == (0, ())
+    assert (healthy.status, healthy.leftovers) == (0, (f"address {other} on eth0",))
     assert node.has_address(named)
     assert node.has_address(other)
 
@@ -644,20 +645,154 @@ def test_monitor_notices_a_restart_by_hand(any_node, name, reports):
     assert (result.evidence, survivors) == (("", 0) if reports else ("stop", 1))
 
 
-@pytest.mark.parametrize(("release", "status"), [("", 0), ("stop", 1)])
-def test_killed_stop_command_fails_the_stop_of_class_stop(node, name, release, status):
+@pytest.fixture
+def service(node, name):
+    """Provide a function that adds a service with these settings; `@` is its name."""
     unit = name.strip("-").replace("--", "-")
-    text = "[Service]\nExecStart=/bin/sleep 1011\nExecStop=/bin/sh -c 'kill -9 $$$$'\n"
-    node.host.add({f"{unit}.service": text})
+
+    def add(*lines):
+        text = "\n".join(("[Service]", *lines, "")).replace("@", unit)
+        node.host.add({f"{unit}.service": text})
+        return unit
+
+    return add
+
+
+@pytest.mark.parametrize(("release", "status"), [("", 1), ("stop", 1), ("process", 0)])
+def test_killed_stop_command_fails_the_stop_until_it_finishes(
+    node, service, release, status
+):
+    unit = service(
+        "ExecStart=sleep 1011", "ExecStop=sh -c 'test -e /run/@ || kill -9 $$$$'"
+    )
     node.unit(unit, "start", release=release)
 
-    first = node.unit(unit, "stop")
-    node.sh("systemctl daemon-reload")
-    second = node.unit(unit, "stop")
-    node.host.run("systemctl", "reset-failed", unit)
-
-    assert (first.status, second.status) == (status, status)
+    assert node.unit(unit, "stop").status == status
+    node.sh(f"touch /run/{unit}")
     assert node.unit(unit, "stop").status == 0
+
+
+def test_failed_stop_command_is_repeated_with_its_settings(node, service):
+    node.sh("echo B=file >/run/settings.env")
+    unit = service(
+        *ONESHOT,
+        *("User=nobody", "Environment=A=unit", "EnvironmentFile=/run/settings.env"),
+        "WorkingDirectory=-/tmp",
+        "ExecStop=sh -c 'echo first >>@'",
+        "ExecStop=ls /run/@",
+        "ExecStop=sh -c 'echo $(id -un) ${A} ${B} %p >>@'",
+    )
+    node.unit(unit, "start")
+
+    first = node.unit(unit, "stop")
+    node.sh(f"systemctl daemon-reload; systemctl reset-failed {unit}")
+
+    assert first.status == 1
+    assert "failed with exit status 2: ls: cannot access" in first.stderr
+    assert node.unit(unit, "status").status == 4
+    assert node.unit(unit, "stop", forced=True).status == 1
+    assert node.has_stop_record(unit)
+    node.sh(f"touch /run/{unit}")
+    assert [node.unit(unit, "stop").status for _ in range(2)] == [0, 0]
+    assert node.sh(f"cat /tmp/{unit}") == f"first\nnobody unit file {unit}"
+    assert node.unit(unit, "status").status == 3
+
+
+def test_override_ends_the_failed_stop_of_a_unit(node, service):
+    unit = service(*ONESHOT, "ExecStop=false")
+    node.unit(unit, "start")
+    assert node.unit(unit, "stop").status == 1
+
+    assert node.unit(unit, "status", waives_failed_stop=True).status == 3
+
+    assert not node.has_stop_record(unit)
+    assert node.unit(unit, "status").status == 3
+    assert node.unit(unit, "start").status == 0
+    assert node.unit(unit, "stop").status == 1
+
+
+@pytest.mark.parametrize("way_out", ["stop", "override"])
+def test_probe_does_not_end_a_failed_stop_of_class_stop(node, name, way_out):
+    node.script(name, "start", "true")
+    node.stop(name, "exit 1")
+
+    assert [node.script(name, "monitor", f"exit {e}").status for e in (7, 5)] == [1, 1]
+    assert node.has_stop_record(name)
+
+    if way_out == "stop":
+        node.stop(name)
+    else:
+        node.script(name, "monitor", "exit 7", fields={"waives_failed_stop": True})
+    assert not node.has_stop_record(name)
+    assert node.script(name, "monitor", "exit 7").status == 7
+
+
+@pytest.mark.parametrize("signal", ["KILL", "TERM"])
+def test_crashed_service_stops_although_its_stop_command_fails(node, service, signal):
+    unit = service("ExecStart=sleep 1012", "ExecStop=pgrep -f '^sleep 1012'")
+    node.unit(unit, "start", release="stop")
+    node.sh(f"kill -{signal} $(systemctl show -P MainPID {unit})")
+    node.host.wait_until(f"systemctl is-failed {unit}")
+
+    assert node.unit(unit, "stop").status == 0
+    assert node.unit(unit, "status").status == 3
+
+
+def test_failed_start_stops_although_its_cleanup_fails(node, service):
+    unit = service("Type=oneshot", "ExecStart=false", "ExecStopPost=false")
+
+    assert node.unit(unit, "start", release="stop").status == 1
+    assert node.unit(unit, "stop").status == 0
+
+
+def test_successful_stop_reports_an_address_that_its_start_added(node, name):
+    node.script(name, "start", "ip address add 192.0.2.43/24 dev eth0")
+
+    result = node.stop(name)
+
+    assert (result.status, result.leftovers) == (0, ("address 192.0.2.43 on eth0",))
+
+
+def test_monitor_notices_work_that_leaves_the_unit_and_the_stop_ends_it(node, service):
+    node.host.write("/run/later", "systemd-run --scope sleep 1013; true")
+    unit = service(f"ExecStart=sh -c '{_wait_for('/run/@')}; . /run/later'")
+    assert node.unit(unit, "start").evidence == "process"
+    assert node.unit(unit, "status", recheck=True).evidence == ""
+    node.sh(f"touch /run/{unit}")
+    wait_until("the work", lambda: node.count(".*/sleep 1013"))
+
+    assert node.unit(unit, "status", recheck=True).evidence == "stop"
+
+    assert node.unit(unit, "stop").status == 0
+    assert node.count(".*/sleep 1013") == 0
+
+
+def test_unit_with_which_a_scope_appears_is_stop(node, service):
+    node.host.write("/run/detach", "systemd-run --scope -u side setsid -f sleep 1014")
+    unit = service("ExecStartPre=sh /run/detach", "ExecStart=sleep 1000")
+
+    result = node.unit(unit, "start")
+
+    assert result.evidence == "stop"
+    assert "side.scope appeared" in result.evidence_detail
+
+
+def test_client_without_a_stop_command_fails_to_stop_while_its_work_runs(node, service):
+    unit = service("ExecStart=systemd-run --wait -u job sleep 1015")
+    assert node.unit(unit, "start").evidence == "stop"
+    node.host.wait_until("systemctl is-active job")
+
+    assert [node.unit(unit, "stop").status for _ in range(2)] == [1, 1]
+    node.sh("systemctl stop job")
+    assert node.unit(unit, "stop").status == 0
+
+
+def test_process_that_is_the_client_of_a_daemon_is_stop(node, name):
+    result = node.shipped(
+        name, "Process", "start", command="systemd-run --wait sleep 99"
+    )
+
+    assert result.evidence == "stop"
 
 
 def test_guard_removes_addresses_at_the_time_limit_and_the_stop_fails(host, directory):
@@ -666,7 +801,7 @@ def test_guard_removes_addresses_at_the_time_limit_and_the_stop_fails(host, dire
     unit = f"""[Service]
 ExecStartPre=ip address add {ips["slow"]}/24 dev eth0
 ExecStart=sleep infinity
-ExecStop=sleep 100
+ExecStop=sh -c 'mkdir /run/slow-once && sleep 100'
 ExecStopPost=sleep 1
 ExecStopPost=ip address del {ips["slow"]}/24 dev eth0
 """

@@ -36,6 +36,7 @@ from clusterd.model.agent import AgentMetadata
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.configuration import Configuration
 from clusterd.model.data_loss import data_refusals
+from clusterd.model.format_changes import FAILED_STOP_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, OnFail
@@ -53,6 +54,7 @@ from clusterd.state.command import (
     StartMove,
 )
 from clusterd.state.documents import RelationDocument
+from clusterd.state.failed_stops import unconfirmed_stops
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.removed import removed_histories
@@ -258,16 +260,42 @@ def cleanup(
     *,
     resource: str | None = None,
     node: NodeName | None = None,
+    override: Texts = (),
 ) -> Change:
-    """Clear failures, so that resources are probed again and retried."""
+    """Clear failures, so that resources are probed again and retried.
+
+    A failed stop of release class `stop` or `fence` is repeated, unless `override`
+    lists `failed-stop`. That needs `resource` and `node`.
+    """
     removed = {history_name(each.instance) for each in removed_histories(state)}
     name = None if resource is None else ResourceName(resource)
     if name is not None and name not in removed:
         known_resource(name, state)
     clean = CleanUp(resource=name, node=node, author=by.name, wall=by.wall)
+    if "failed-stop" in override:
+        _check_stop_override(state, name, node)
+        clean = replace(clean, waives_stops=True)
     what = resource or "all resources"
     where = f" on {node}" if node else ""
     return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
+
+
+def _check_stop_override(
+    state: Replicated, name: ResourceName | None, node: NodeName | None
+) -> None:
+    if name is None or node is None:
+        raise usage_error("--override failed-stop needs a resource and --node")
+    if state.format < FAILED_STOP_FORMAT:
+        raise not_finalized()
+    if known_member(node, state).state is not MemberState.ONLINE:
+        hint = f"if it is powered off: clusterctl node confirm-off {node}"
+        raise not_safe(f"{node} is not online, so it cannot probe {name}", hint)
+    failed = unconfirmed_stops(state, name, node)
+    if not failed:
+        raise usage_error(f"{name} has no failed stop on {node}")
+    if any(each.pending for each in failed):
+        text = f"the stop of {name} on {node} is being repeated"
+        raise not_safe(text, "try again when that stop has ended")
 
 
 @methods.add("fail", Role.ADMIN)

@@ -7,6 +7,7 @@ from typing import Unpack
 import click
 
 from clusterd.analysis.status_text import leaf_resources
+from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import filter_status
@@ -142,11 +143,19 @@ def failcount(session: Session, name: str | None, node: str | None) -> None:
 @resource.command()
 @click.argument("resource", required=False, shell_complete=complete_resources)
 @node_option("Clear failures only on the given node.")
+@click.option(
+    "--override",
+    type=click.Choice(["failed-stop"]),
+    multiple=True,
+    help="Do not repeat the failed stop of RESOURCE on --node, because you have stopped"
+    " it by hand. If a part of it is left, it can run on two nodes.",
+)
 @change_command
 def cleanup(
     session: Session,
     resource: str | None,
     node: str | None,
+    override: tuple[str, ...],
     **options: Unpack[ChangeOptions],
 ) -> int:
     """Clear the failures of RESOURCE, or of all resources, and probe again.
@@ -158,5 +167,7 @@ def cleanup(
       clusterctl cleanup                   all resources on all nodes
       clusterctl cleanup haproxy --node node2
     """
-    args = {"resource": resource, "node": node}
+    args: dict[str, Json] = {"resource": resource, "node": node}
+    if override:
+        args["override"] = list(override)
     return run_change(session, "cleanup", args, options)

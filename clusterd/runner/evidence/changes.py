@@ -14,6 +14,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from clusterd.host.footprints import ADDRESS, LINK, MOUNT, HostObject
+from clusterd.host.units import REPEATED_STOP_PREFIX
 from clusterd.netlink.addresses import LOOPBACK
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 from clusterd.runner.evidence.storage import Mount, is_host_mount, storage_mounts
@@ -103,6 +104,8 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
     yield from _network_changes(before, now)
     for entry in sorted(now.units - before.units):
         unit = entry.removeprefix("invocation:")
+        if unit.startswith(REPEATED_STOP_PREFIX):
+            continue
         if unit != entry and unit.endswith(".service"):
             stem = unit.removesuffix(".service")
             names = frozenset({unit, stem, stem.partition("@")[0]})

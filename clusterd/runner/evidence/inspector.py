@@ -4,12 +4,14 @@ The first rule that applies gives the class:
 
 - `fence`: it has a block device open, its start mounted a file system, or it has no
   processes and names a mount point or block device;
-- `stop`: its start left something else that killing does not undo;
+- `stop`: its start left something else that killing does not undo, or its work may be
+  where the guard does not reach;
 - `process`: it has processes that the guard will kill;
 - `kernel`: the guard holds an address for it;
 - `stop`: nothing was found that the host can enforce.
 
-A later monitor that succeeds without a known process changes `process` to `stop`.
+A later monitor changes `process` to `stop` if it succeeds without a known process, or
+finds that work has moved out of reach.
 """
 
 import time
@@ -23,7 +25,7 @@ from clusterd.host.cgroups import cgroup_members
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.unit_files import uses_systemctl
-from clusterd.host.units import unit_of
+from clusterd.host.units import UnitFacts, unit_of
 from clusterd.runner.evidence import storage
 from clusterd.runner.evidence.changes import (
     Change,
@@ -38,6 +40,7 @@ from clusterd.runner.evidence.claims import (
     owning_names,
     unit_facts,
 )
+from clusterd.runner.evidence.launchers import DAEMON_CLIENTS
 from clusterd.runner.evidence.leftovers import LeftoverCheck
 from clusterd.runner.evidence.processes import (
     AdoptionError,
@@ -67,6 +70,8 @@ SETTLE_TIME = 0.25
 be a daemon started with `&`, or stragglers that are about to exit."""
 
 _POLL_INTERVAL = 0.01
+_RECHECKED_MAX = 16
+"""Processes that each monitor examines. A wrapper of a container has only a few."""
 _NO_KNOWN_PROCESS = Evidence(
     STOP,
     "the monitor succeeds although none of the resource's known processes is left, so"
@@ -147,7 +152,11 @@ class Inspector:
         if not request.recheck or is_address_agent(request):
             return False
         main = self._main_processes.get(request.instance)
-        return main is None or main not in lasting([main.pid])
+        if main is None or unit_of(request.argv, request.environment):
+            return True
+        others = sorted(self._finder.in_cgroup(request.instance))[:_RECHECKED_MAX]
+        alive = lasting({main.pid, *others})
+        return main not in alive or _client_evidence(alive) is not None
 
     def finish(
         self, request: Run, result: Exited, group: int, report: Callable[[Exited], None]
@@ -195,7 +204,8 @@ class Inspector:
             evidence = _NO_KNOWN_PROCESS
         evidence = replace(evidence, detail=printable(evidence.detail))
         evidence = self._store.merge(request.instance, evidence)
-        self._record(inspection, evidence.release)
+        if request.inspect or not is_process or evidence.release != PROCESS:
+            self._record(inspection, evidence.release)
         if evidence.release != PROCESS:
             self._main_processes.pop(request.instance, None)
         if request.inspect or evidence.release != PROCESS:
@@ -257,16 +267,7 @@ class Inspector:
         """Return the resource's pids and what they imply; None if too early to tell."""
         request = inspection.request
         if facts := unit_facts(request):
-            if not facts.has_processes:
-                return [], Evidence(
-                    STOP,
-                    f"unit {facts.name} cannot be stopped by killing processes, so"
-                    " systemd must stop it",
-                )
-            members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
-            if alive := lasting(members[:1]):
-                self._main_processes[request.instance] = alive[0]
-            return members, Evidence(PROCESS, f"unit {facts.name}")
+            return _unit_processes(facts)
         pids = self._finder.in_cgroup(request.instance)
         reported = self._reported(inspection)
         try:
@@ -295,7 +296,8 @@ class Inspector:
         self._main_processes[request.instance] = main
         others = f" and {len(pids) - 1} more" if len(pids) > 1 else ""
         detail = f"process {main.pid} ({main.command}){others}"
-        return sorted(pids), Evidence(PROCESS, detail)
+        client = _client_evidence([*reported, *processes])
+        return sorted(pids), client or Evidence(PROCESS, detail)
 
     def _own_processes(
         self, inspection: _Inspection, known: set[int], *, search: bool
@@ -346,6 +348,29 @@ class Inspector:
                 " so the agent must remove it",
             )
         return Evidence(KERNEL, held[0]) if held else None
+
+
+def _unit_processes(facts: UnitFacts) -> tuple[list[int], Evidence]:
+    members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
+    if facts.has_processes:
+        return members, Evidence(PROCESS, f"unit {facts.name}")
+    if facts.outside:
+        why = f"may work outside its cgroup ({facts.outside})"
+    else:
+        members, why = [], "cannot be stopped by killing processes"
+    return members, Evidence(STOP, f"unit {facts.name} {why}, so systemd must stop it")
+
+
+def _client_evidence(processes: list[Process]) -> Evidence | None:
+    """Return `stop` if one of the processes has a daemon do the work."""
+    for each in processes:
+        if each.command in DAEMON_CLIENTS:
+            return Evidence(
+                STOP,
+                f"killing process {each.pid} ({each.command}) does not end what it has"
+                " started, so the agent must stop the resource",
+            )
+    return None
 
 
 def _attributed_changes(inspection: _Inspection) -> list[Change]:

@@ -2,6 +2,9 @@
 
 A stop has failed while the resource has a process, or an address, interface or mount
 that it owns. What only appeared during its start is listed if the stop failed anyway.
+
+If killing does not end the resource, its footprint remembers a failed stop. Probes then
+fail until a stop succeeds, the machine reboots or an operator overrides it.
 """
 
 import socket
@@ -18,6 +21,7 @@ from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.units import UnitLease
+from clusterd.netlink.addresses import LOOPBACK
 from clusterd.runner.evidence.claims import (
     held_addresses,
     is_address_agent,
@@ -41,6 +45,8 @@ _NAMES_MAX = 8
 _FIRST_POLL, _LONGEST_POLL = 0.01, 0.1
 _FAILED = {"stop": 1, "monitor": 1, "status": 4}
 """The exit code of a generic error, by action."""
+_CANNOT_LOOK = {"monitor": (2, 5), "status": (150,)}
+"""Bad arguments or not installed, which the cluster takes to mean "stopped"."""
 _MONITORS_MAX = 16
 """Killed monitors to remember for each instance."""
 
@@ -79,6 +85,11 @@ class LeftoverCheck:
         """Save changed settings of the resource, for the guard and the teardown."""
         if request.argv[-1] == "start":
             self._killed_monitors.pop(request.instance, None)
+        if request.argv[-1] == "stop" and request.is_exclusive:
+            with suppress(OSError):  # In advance: this process may be killed too.
+                if (footprint := self._footprint(request)).needs_stop_action:
+                    failed = replace(footprint, has_failed_stop=True)
+                    self._footprints.write(request.instance, failed)
         if request.release is None:
             return
         settings = (request.release, request.ignores_failed_stop)
@@ -107,11 +118,18 @@ class LeftoverCheck:
         self._saved_settings.pop(instance, None)
         self._killed_monitors.pop(instance, None)
 
-    def needs_stop_action(self, request: Run) -> bool:
-        """Return whether killing is known not to end the resource."""
+    def unit_variables(self, request: Run) -> dict[str, str]:
+        """Return the variables that tell the unit program how to judge a stop."""
+        is_stop = request.argv[-1] == "stop"
+        if not is_stop and _is_stop_waived(request):
+            return {"CLUSTERD_STOP_WAIVED": "1"}
         with suppress(OSError):
-            return self._footprint(request).needs_stop_action
-        return False
+            footprint = self._footprint(request)
+            if is_stop and footprint.needs_stop_action:
+                return {"CLUSTERD_NEEDS_STOP": "1"}
+            if is_stop and footprint.explicit == PROCESS:
+                return {"CLUSTERD_KILL_SUFFICES": "1"}
+        return {}
 
     def has_exited(self, request: Run, agent_group: int) -> bool:
         """Return whether nothing is left of a resource that had only processes.
@@ -159,6 +177,10 @@ class LeftoverCheck:
         conclude = partial(self._conclude, request, result, report)
         if request.forced:
             self.kill(request, conclude)  # The agent may have left processes itself.
+        elif self._hides_failed_stop(request, result):
+            report(
+                _as_failure(request, result, "its last stop on this node has failed")
+            )
         elif not self._is_checked(request, result):
             self._forget_if_stopped(request, result)
             report(result)
@@ -169,6 +191,26 @@ class LeftoverCheck:
             )
         else:
             conclude()
+
+    def _hides_failed_stop(self, request: Run, result: Exited) -> bool:
+        """Tell whether a probe would end a failed stop that only a stop may end."""
+        action = request.argv[-1]
+        if (
+            not request.inspect
+            or action not in _CANNOT_LOOK
+            or _is_stop_waived(request)
+        ):
+            return False
+        if _says_stopped(request, result) or result.status in _CANNOT_LOOK[action]:
+            with suppress(OSError):
+                known = self._footprint(request)
+                # Without `found` it has never run, as with wrong parameters.
+                return (
+                    bool(known.found)
+                    and known.has_failed_stop
+                    and known.needs_stop_action
+                )
+        return False
 
     def _is_checked(self, request: Run, result: Exited) -> bool:
         """Check stops, and the probes that would otherwise end a failed stop."""
@@ -209,7 +251,8 @@ class LeftoverCheck:
                     f"`{request.instance}` counts as stopped, although its start may"
                     f" have added what is still present: {', '.join(everything)}"
                 )
-            return replace(result, leftovers=owned if action == "stop" else None)
+            left = owned or self._unshared_addresses(request, footprint, everything)
+            return replace(result, leftovers=left if action == "stop" else None)
         with suppress(OSError):  # A full disk must not hide the result.
             failed = replace(footprint, has_failed_stop=True)
             self._footprints.write(request.instance, failed)
@@ -218,14 +261,31 @@ class LeftoverCheck:
                 "the agent reports that the resource has stopped, but the node still"
                 f" has {', '.join(owned)}"
             )
-            stderr = f"{result.stderr}\nocf-exit-reason:{reason}\n"
-            result = replace(result, status=_FAILED[action], stderr=stderr)
+            result = _as_failure(request, result, reason)
         return replace(result, leftovers=everything if action == "stop" else None)
+
+    def _unshared_addresses(
+        self, request: Run, footprint: Footprint, present: tuple[str, ...]
+    ) -> tuple[str, ...]:
+        """Return the addresses left that no other running resource may have added."""
+        left = {
+            str(e)
+            for e in footprint.relevant
+            if e.kind == ADDRESS and e.place != LOOPBACK
+        }
+        if left := left.intersection(present):
+            with suppress(OSError):
+                left -= set(
+                    map(str, self._footprints.objects_of_others(request.instance))
+                )
+        return tuple(sorted(left))
 
     def _forget_if_stopped(self, request: Run, result: Exited) -> None:
         """Drop the footprint; not after a recurring monitor, which a stop follows."""
         is_final = request.inspect or request.argv[-1] in ("stop", "migrate_to")
-        if is_final and _says_stopped(request, result):
+        cannot_look = result.status in _CANNOT_LOOK.get(request.argv[-1], ())
+        is_waived = cannot_look and request.waives_failed_stop
+        if is_final and (_says_stopped(request, result) or is_waived):
             self._killed_monitors.pop(request.instance, None)
             with suppress(OSError):
                 self._footprints.remove(request.instance)
@@ -296,6 +356,17 @@ class LeftoverCheck:
 
 def _says_stopped(request: Run, result: Exited) -> bool:
     return result.status in STOPPED_CODES.get(request.argv[-1], ())
+
+
+def _is_stop_waived(request: Run) -> bool:
+    return request.inspect and (
+        request.waives_failed_stop or request.ignores_failed_stop
+    )
+
+
+def _as_failure(request: Run, result: Exited, reason: str) -> Exited:
+    stderr = f"{result.stderr}\nocf-exit-reason:{reason}\n"
+    return replace(result, status=_FAILED[request.argv[-1]], stderr=stderr)
 
 
 def _is_present(footprint: Footprint, each: HostObject) -> bool:

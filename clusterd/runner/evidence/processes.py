@@ -148,7 +148,7 @@ class ProcessFinder:
         They get the instance's timer slack, which their future children inherit and
         which guards of every version look for. Raises AdoptionError.
         """
-        family = _family(pid)
+        family = with_descendants(pid)
         is_ours = bool(self.among(instance, [pid]))
         if not is_ours:
             self._check_adoptable(pid, family)
@@ -162,7 +162,7 @@ class ProcessFinder:
                         " killed on quorum loss"
                     )
             done |= family
-            family = _family(pid)
+            family = with_descendants(pid)
             if family <= done:
                 break
         self._scan.setdefault(instance, []).extend(done)
@@ -182,8 +182,8 @@ class ProcessFinder:
             raise AdoptionError(f"process {pid} also belongs to resource {other}")
         # systemd may restart a service whose processes are killed. A service that has
         # other processes as well (cron, another cluster manager) only launched it.
-        cgroup = _cgroup_of(pid)
-        if cgroup.endswith(".service") and cgroup != _cgroup_of(os.getpid()):
+        cgroup = cgroup_of(pid)
+        if cgroup.endswith(".service") and cgroup != cgroup_of(os.getpid()):
             members = cgroup_members(cgroup_mount_point() / cgroup.lstrip("/"))
             if all(member in family for member in members):
                 unit = cgroup.rpartition("/")[2]
@@ -197,18 +197,18 @@ class AdoptionError(Exception):
     """Killing a reported process is impossible, unsafe, or would not end it."""
 
 
-def _cgroup_of(pid: int) -> str:
+def cgroup_of(pid: int) -> str:
     """Return the cgroup v2 path of a process; empty if it has none."""
     lines = procfs.read(pid, "cgroup").decode(errors="replace").splitlines()
     return next((line[3:] for line in lines if line.startswith("0::")), "")
 
 
-def _family(pid: int) -> set[int]:
-    """Return a process and its descendants."""
+def with_descendants(*pids: int) -> set[int]:
+    """Return these processes and their descendants."""
     by_parent = None
     if not Path("/proc/thread-self/children").exists():  # CONFIG_PROC_CHILDREN
         by_parent = _children_by_parent()
-    family, queue = {pid}, [pid]
+    family, queue = set(pids), list(pids)
     while queue:
         parent = queue.pop()
         children = _children(parent) if by_parent is None else by_parent.get(parent, [])

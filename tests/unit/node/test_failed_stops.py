@@ -1,0 +1,92 @@
+"""A cleanup repeats the failed stop that a node remembers, or overrides it."""
+
+import pytest
+
+from clusterd.api.change import Author
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.handlers.resources import cleanup
+from clusterd.executor.inputs import AgentExited
+from clusterd.model.format_changes import FAILED_STOP_FORMAT
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import CleanUp, SetHold
+from clusterd.views.stops import leftover_problems, override_hint
+from tests.unit.node.configured import calls, running
+from tests.unit.node.harness import N1, N2, N3
+from tests.unit.node.test_stop_evidence import APP, failed_stop
+
+CLASS_STOP = APP.format(more="meta: {release: stop, migration-threshold: 1}")
+
+
+def blocked(log_format=FAILED_STOP_FORMAT):
+    world = running(CLASS_STOP, log_format)
+    failed_stop(world, N1, "app", status=1)
+    world.run(1)
+    world.computers[N1].active.clear()
+    return world
+
+
+def override(world, node=N1):
+    by, state = Author(name="root", wall=0.0), world.state(N1)
+    return cleanup(state, by, resource="app", node=node, override=("failed-stop",))
+
+
+def has_moved(world):
+    return any(world.computers[each].active for each in (N2, N3))
+
+
+def test_cleanup_repeats_the_stop_and_does_not_count_the_failed_probe():
+    world = blocked()
+    faults = world.computers[N1].faults
+    faults["app", "monitor"] = AgentExited(run="", status=1)
+
+    for _ in range(2):
+        world.request(N1, CleanUp())
+        world.run(2)
+        assert not has_moved(world)
+        assert "--override failed-stop" in override_hint(world.state(N1), "app", N1)
+    del faults["app", "stop"]
+    world.request(N1, CleanUp())
+
+    world.until(lambda: has_moved(world))
+    assert world.state(N1).status.fail_counts == ()
+    assert not any(run.waives_failed_stop for _, run in calls(world, "monitor"))
+
+
+def test_override_applies_to_one_probe_on_one_node():
+    world = blocked()
+
+    world.request(N1, *override(world).commands)
+    world.until(lambda: has_moved(world))
+    world.request(N1, CleanUp())
+    world.run(2)
+
+    assert [e for e, run in calls(world, "monitor") if run.waives_failed_stop] == [N1]
+
+
+@pytest.mark.parametrize(
+    ("log_format", "node", "text"),
+    [
+        (FAILED_STOP_FORMAT - 1, N1, "finalized"),
+        (FAILED_STOP_FORMAT, None, "needs a resource and --node"),
+        (FAILED_STOP_FORMAT, N2, "no failed stop on n2"),
+    ],
+)
+def test_override_is_refused(log_format, node, text):
+    with pytest.raises(RequestRefusedError, match=text):
+        override(blocked(log_format), node)
+
+
+def test_address_that_outlasts_a_stop_is_a_problem_until_a_cleanup():
+    world, left = running(CLASS_STOP), "address 192.0.2.7 on eth0"
+    stopped = AgentExited(run="", status=0, leftovers=(left,))
+    world.computers[N1].faults["app", "stop"] = stopped
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
+    world.until(lambda: has_moved(world))
+    world.computers[N1].active.clear()
+
+    (found,) = leftover_problems(world.state(N1))
+    world.request(N1, CleanUp())
+    world.run(1)
+
+    assert found["text"] == f"the stop of app on n1 left {left}"
+    assert not list(leftover_problems(world.state(N1)))

@@ -27,6 +27,7 @@ from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.constraint import RuledLocation
 from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import (
     TWO_NODES,
@@ -189,6 +190,8 @@ def check_properties(loaded: Loaded, text: str, file: str, log_format: int) -> L
     subjects = list(format_4_settings(new)) if log_format < FORMAT_4 else []
     if log_format < FORMAT_3 and new.properties.trust_vm_watchdog is not None:
         subjects.append("`trust-vm-watchdog`")
+    if log_format < SELF_RESET_FORMAT and new.properties.self_reset is not None:
+        subjects.append("`self-reset`")
     errors = [f"{e} cannot be set before the upgrade is finalized" for e in subjects]
     return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
 

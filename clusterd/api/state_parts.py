@@ -33,6 +33,7 @@ def scheduler_state(state: Replicated) -> Replicated:
         fencings=state.fencings,
         format=state.format,
         is_upgraded=state.is_upgraded,
+        resets_by_default=state.resets_by_default,
         balancers=state.balancers,
         timing=state.timing,
     )

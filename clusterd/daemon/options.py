@@ -10,6 +10,7 @@ from clusterd.model.note import Level
 DATA_DIRECTORY, RUN_DIRECTORY = Path("/var/lib/clusterd"), Path("/run/clusterd")
 GUARD_SOCKET, RUNNER_SOCKET = "guard.sock", "runner.sock"
 """File names in the directory of `--run`."""
+SELF_RESET_OPTION = "--self-reset"
 SUBCOMMANDS = {
     "install": "install the systemd units and manual pages; start the service",
     "uninstall": "stop the service and remove those files; keep the data",
@@ -86,6 +87,13 @@ def parse_arguments(arguments: list[str]) -> argparse.Namespace:
         help="watchdog device that resets this machine if, after quorum loss,"
         " resources that must not run twice are not stopped in time (without"
         " DEVICE: /dev/watchdog)",
+    )
+    parser.add_argument(
+        SELF_RESET_OPTION,
+        action="store_true",
+        help="allow this machine to be rebooted without a shutdown if, after quorum"
+        " loss, a resource that must not run twice cannot be stopped in time; it also"
+        " needs the cluster property `self-reset`",
     )
     parser.add_argument(
         "--cgroup",

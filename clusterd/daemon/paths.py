@@ -26,6 +26,8 @@ class Paths:
     """The parent of the per-resource cgroups, or None to use none."""
     watchdog: Path | None = None
     """The watchdog device that resets this machine if the guard stalls."""
+    self_reset: bool = False
+    """The guard may reset this machine, and write `reset_reason`."""
 
     secrets: Path = SECRETS_DIRECTORY
     """The directory with the values of `secret:NAME` parameters."""
@@ -69,6 +71,11 @@ class Paths:
     def boot_blocks(self) -> Path:
         """The files that `clusterd-boot-block.service` installs at boot."""
         return self.data / "boot-blocks"
+
+    @property
+    def reset_reason(self) -> Path:
+        """Why the guard reset this machine, until the history has that."""
+        return self.data / "reset.json"
 
     @property
     def file_index(self) -> Path:

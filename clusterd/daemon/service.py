@@ -89,6 +89,7 @@ def run(options: argparse.Namespace, handover: Handover) -> None:
         agents=(*options.agents, *DEFAULT_AGENT_DIRECTORIES),
         cgroup=cgroup,
         watchdog=options.watchdog,
+        self_reset=options.self_reset,
     )
     try:
         for directory in (paths.data, paths.run):

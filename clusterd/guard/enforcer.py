@@ -25,7 +25,7 @@ from clusterd.host.guard_protocol import (
     StatusRequest,
     has_same_resources,
 )
-from clusterd.model.guard_rule import GuardRule
+from clusterd.model.guard_rule import GuardRule, ResetWaiver
 from clusterd.safety.timing import BOUNDS
 
 _NAMES_MAX = 20
@@ -122,7 +122,9 @@ class LeaseEnforcer:
         clock: Callable[[], float],
         watchdog: float = 0.0,
         clock_lag: Callable[[], float] = float,
+        can_reset: bool = False,
     ) -> None:
+        self._can_reset = can_reset
         self._addresses = addresses
         self._store = store
         self._enforcement = enforcement
@@ -153,6 +155,7 @@ class LeaseEnforcer:
         self._stuck_addresses: Sequence[str] = ()
         self._reported_stuck: Sequence[str] = ()
         self._retry_at = 0.0
+        self._is_waiver_requested = False
         self._statistics = Statistics()
         self.events: list[JsonObject] = []
 
@@ -223,6 +226,7 @@ class LeaseEnforcer:
             "watchdog": self.watchdog,
             "protocol": PROTOCOL,
             "can_freeze": True,
+            "can_reset": self._can_reset,
         }
 
     def handle(self, request: Request) -> JsonObject | None:
@@ -231,6 +235,7 @@ class LeaseEnforcer:
             case Attach():
                 return self.attached_event()
             case End():
+                self._lease = replace(self._lease, waiver=ResetWaiver.FINAL)
                 self._end_session()
                 self._addresses.release_expected()
                 self._try_save(self._save_state)
@@ -300,6 +305,9 @@ class LeaseEnforcer:
             # The daemon starts resources without waiting for us. If we were frozen,
             # this lease may name some that the first release missed.
             self.track_lease(lease)
+            if lease.session < self._forfeited and self._release is not None:
+                # From a daemon whose log lags; its waiver is that of an older session.
+                lease = replace(lease, waiver=self._release.unreleased.waiver)
             self._release_resources(_to_unreleased(lease, self._clock()))
             return
         if not self._in_force:
@@ -332,7 +340,7 @@ class LeaseEnforcer:
             self._suspend()
         self._renew_kernel_timers()
         self._try_save(self._save_deadline)
-        if changed:
+        if changed or lease.waiver is not before.waiver:
             self._try_save(self._save_state)
 
     def _expire(self, ended: float) -> None:
@@ -474,7 +482,8 @@ class LeaseEnforcer:
                 clock_lag=self._clock_lag,
             )
         self._release.add(left, self._addresses.expected.values(), self._clock())
-        self._is_release_reported = False
+        self._release.waive_reset(left.waiver)
+        self._is_release_reported = self._is_waiver_requested = False
         self._advance()
         if not self._is_release_reported:
             self._try_save(self._save_state)
@@ -491,9 +500,11 @@ class LeaseEnforcer:
         if release.needs_reset and not self._needs_reset:
             self._needs_reset = True
             self._try_save(self._save_state)
-        if release.teardown_error:
-            self.events.append({"event": "trouble", "text": release.teardown_error})
-            release.teardown_error = ""
+        self.events += [{"event": "trouble", "text": each} for each in release.errors]
+        release.errors.clear()
+        if not self._is_waiver_requested and release.wants_waiver:
+            self._is_waiver_requested = True
+            self.events.append({"event": "overdue", "session": self._forfeited})
         stuck = [*self._stuck_addresses, *release.survivors, *release.failed_stops]
         if stuck and stuck != self._reported_stuck:
             self.events.append({"event": "stuck", "resources": stuck[:_NAMES_MAX]})
@@ -592,4 +603,6 @@ def _merge_running_resources(
 
 
 def _to_unreleased(lease: Lease, ended: float) -> Unreleased:
-    return Unreleased(ended=ended, exclusive=lease.exclusive, stops=lease.stops)
+    return Unreleased(
+        ended=ended, exclusive=lease.exclusive, stops=lease.stops, waiver=lease.waiver
+    )

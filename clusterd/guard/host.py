@@ -11,6 +11,7 @@ from clusterd.host.guard_protocol import encode, stops_object
 from clusterd.host.interpreter import module_command
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
+from clusterd.host.self_reset import reboot, reset_host
 from clusterd.host.stop_records import StopRecords
 from clusterd.model.guard_rule import StopStep
 from clusterd.netlink.addresses import Address
@@ -75,3 +76,14 @@ class LocalHost:
         if self._teardown is not None and os.waitpid(self._teardown, os.WNOHANG)[0]:
             self._teardown = None
         return self._teardown is not None
+
+    def ends_by_force(self, instance: str) -> bool:
+        """Return whether the node has found nothing of it that `kill` leaves."""
+        with suppress(OSError):
+            footprint = self._owned_objects.footprints.read(instance)
+            return footprint is not None and footprint.ends_by_force
+        return False
+
+    def reset(self, resources: Sequence[str]) -> None:
+        """Reset the host because these have not stopped. Raises OSError."""
+        reset_host(self._socket, resources, reboot)

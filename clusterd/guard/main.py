@@ -23,6 +23,7 @@ from clusterd.host.clock import CLOCKS, boot_time
 from clusterd.host.guard_protocol import Enforcement, lock_file
 from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime
+from clusterd.host.self_reset import has_boot_capability
 from clusterd.host.watchdog import Watchdog
 from clusterd.netlink.addresses import AddressManager
 from clusterd.netlink.nftables import LeaseFilter
@@ -82,6 +83,7 @@ def _build_server(
         clock=boot_time,
         clock_lag=CLOCKS.lag,
         watchdog=feeder.timeout,
+        can_reset=has_boot_capability(),
     )
     enforcer.resume(state)
     feeder.tick(is_overdue=enforcer.is_overdue)

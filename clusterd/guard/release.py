@@ -3,14 +3,15 @@
 Force comes first and depends on nothing: instances of class `process` are killed at
 once. The teardown process then stops every resource through its agent. Class `stop` is
 killed when its time limit has passed, or at the latest when the teardown has ended.
-The watchdog is starved while something may be left that should be gone.
+The watchdog is starved while something may be left that should be gone. Without a
+watchdog, the guard resets the host itself (docs/decisions/guard-resets-its-host.md).
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
-from clusterd.model.guard_rule import GuardRule, StopStep
+from clusterd.model.guard_rule import GuardRule, ResetRule, ResetWaiver, StopStep
 from clusterd.netlink.addresses import Address
 from clusterd.safety.timing import BOUNDS
 
@@ -19,13 +20,16 @@ POLL_INTERVAL = 0.02
 KILL_RETRY_INTERVAL = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
 STOP_RETRY_INTERVAL = 2.0
-"""Seconds until a stop that starves the watchdog is tried again."""
+"""Seconds until a failed stop that would cause a reset is tried again."""
+RESET_NOTICE = 2.0
+"""Seconds before a reset at which the daemon is asked to get a waiver."""
 TEARDOWN_MARGIN = 10.0
 """Seconds beyond its timeouts after which the teardown counts as failed."""
 CLEANUP_DELAY_MAX = 5.0
 """Seconds for which the stop of a killed resource may wait for the other stops."""
 
 _KILLED = (GuardRule.PROCESS, GuardRule.UNKNOWN)
+_MUST_STOP = (GuardRule.STOP, GuardRule.UNKNOWN)
 _NEVER = float("inf")
 
 
@@ -50,6 +54,12 @@ class Host(Protocol):
     def is_tearing_down(self) -> bool:
         """Return whether the teardown is still running."""
 
+    def ends_by_force(self, instance: str) -> bool:
+        """Return whether the node has found nothing of it that `kill` leaves."""
+
+    def reset(self, resources: Sequence[str]) -> None:
+        """Reset the host because these have not stopped. Raises OSError."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unreleased:
@@ -59,12 +69,13 @@ class Unreleased:
     """When the lease ended (boot-time seconds)."""
     exclusive: Mapping[str, str] = field(default_factory=dict)
     stops: Mapping[str, StopStep] = field(default_factory=dict)
+    waiver: ResetWaiver = ResetWaiver.NONE
 
 
 class SessionRelease:
     """The release of one session. Call `advance` at `deadline` until `is_done`.
 
-    With a watchdog, a failed stop of class `stop` keeps it from being done.
+    A failed stop keeps it from being done while that can lead to a reset of the host.
     """
 
     def __init__(
@@ -95,8 +106,11 @@ class SessionRelease:
         self._now = ended
         self.failed_stops: list[str] = []
         """The resources that the last teardown did not stop."""
-        self.teardown_error = ""
-        """Why the teardown could not be started."""
+        self.errors: list[str] = []
+        """Messages for the daemon's log."""
+        self._reset_delays: dict[str, float] = {}
+        """The resources with a reset rule, and the extra seconds that each has got."""
+        self._has_tried_reset = False
 
     def add(self, left: Unreleased, agents: Iterable[str], now: float) -> None:
         """Release these as well, and kill `agents`, which may yet add an address.
@@ -110,15 +124,22 @@ class SessionRelease:
             ended=known.ended,
             exclusive={**named, **known.exclusive},
             stops={**left.stops, **known.stops},
+            waiver=known.waiver,
         )
+        self._add_reset_rules(left.stops, now)
         rules = self.unreleased.exclusive
         self._rules = {_resource(name): rule for name, rule in rules.items()}
         self._spared |= {name for name in named if rules[name] == GuardRule.STOP}
         killed = (n for n, r in named.items() if r in _KILLED or rules[n] in _KILLED)
         self._kill_soon((*killed, *agents), now)
 
+    def waive_reset(self, waiver: ResetWaiver) -> None:
+        """Replace the waiver, unless that is final."""
+        if self.unreleased.waiver is not ResetWaiver.FINAL:
+            self.unreleased = replace(self.unreleased, waiver=waiver)
+
     def advance(self, now: float) -> None:
-        """Kill, start the teardown or retry, as far as each is due."""
+        """Kill, start the teardown, retry or reset, as far as each is due."""
         self._now = now
         self._kill_soon([n for n in self._spared if now >= self._limit(n)], now)
         self._kill(now)
@@ -126,12 +147,15 @@ class SessionRelease:
         if self._spared and not self._is_stopping:
             self._kill_soon(sorted(self._spared), now)
             self._kill(now)
+        self._reset_if_due(now)
+        self._schedule_retry(now)
 
     def deadline(self) -> float | None:
         """Return when to call `advance` next; None when it is done."""
         if self._is_stopping:
             return self._now + POLL_INTERVAL
         due = min(self._kill_at if self._killing else _NEVER, self._retry_at)
+        due = min([due, *(at for at in self._reset_times().values() if at > self._now)])
         return None if due == _NEVER else due
 
     @property
@@ -160,6 +184,60 @@ class SessionRelease:
             or (self._rules[name] == GuardRule.STOP and self._now >= self._limit(name))
             for name in self._unstopped
         )
+
+    @property
+    def wants_waiver(self) -> bool:
+        """Whether a stop has failed or is late, so that a reset is to be expected."""
+        return any(
+            name in self.failed_stops or self._now >= at - RESET_NOTICE
+            for name, at in self._reset_times().items()
+        )
+
+    def _add_reset_rules(self, steps: Mapping[str, StopStep], now: float) -> None:
+        """Record the resources that can cause a reset.
+
+        If the guard gets to one only after its successor may have started, a reset is
+        too late to prevent that. The stop then gets its whole time first.
+        """
+        stops = dict(self.unreleased.stops)
+        for name, step in steps.items():
+            if step.reset and name not in self._reset_delays:
+                stops[name] = replace(stops[name], reset=step.reset)
+                is_late = now > self._limit(name) + BOUNDS.process + BOUNDS.self_reset
+                self._reset_delays[name] = (
+                    now - self.unreleased.ended if is_late else 0.0
+                )
+        self.unreleased = replace(self.unreleased, stops=stops)
+
+    def _reset_times(self) -> dict[str, float]:
+        """Return when each resource that has not ended causes a reset."""
+        if self._has_watchdog or self.unreleased.waiver is ResetWaiver.FINAL:
+            return {}
+        return {
+            name: self._limit(name) + BOUNDS.process + delay
+            for name, delay in self._reset_delays.items()
+            if name in self._unstopped and not self._is_forced(name)
+        }
+
+    def _is_forced(self, name: str) -> bool:
+        """Tell whether killing has ended a resource whose stop has not succeeded."""
+        if self._step(name).reset is not ResetRule.UNLESS_FORCED:
+            return False
+        instances = [e for e in self.unreleased.exclusive if _resource(e) == name]
+        is_left = any(e in self._spared or e in self._killing for e in instances)
+        return not is_left and any(map(self._host.ends_by_force, instances))
+
+    def _reset_if_due(self, now: float) -> None:
+        if self.unreleased.waiver or self._has_tried_reset:
+            return
+        if late := [name for name, at in self._reset_times().items() if now >= at]:
+            self._has_tried_reset = True
+            try:
+                self._host.reset(late)
+            except OSError as error:
+                self.errors.append(
+                    f"{', '.join(late)} may run twice: cannot reset the host: {error}"
+                )
 
     def _step(self, name: str) -> StopStep:
         return self.unreleased.stops.get(_resource(name), StopStep())
@@ -196,9 +274,13 @@ class SessionRelease:
             if self._is_stopping:
                 return
         self.failed_stops = list(self._unstopped)
-        required = (GuardRule.STOP, GuardRule.UNKNOWN)
-        self._has_failed = any(self._rules[n] in required for n in self._unstopped)
-        if self._has_failed and self._has_watchdog:
+        self._has_failed = any(self._rules[n] in _MUST_STOP for n in self._unstopped)
+
+    def _schedule_retry(self, now: float) -> None:
+        if self._is_stopping:
+            return
+        may_reset = bool(self._reset_times()) and not self._has_tried_reset
+        if may_reset or (self._has_failed and self._has_watchdog):
             self._retry_at = min(self._retry_at, now + STOP_RETRY_INTERVAL)
         else:
             self._retry_at = _NEVER
@@ -226,7 +308,7 @@ class SessionRelease:
                 steps, self.unreleased.ended + BOUNDS.stop_startup
             )
         except OSError as error:
-            self.teardown_error = (
+            self.errors.append(
                 "cannot start the process that stops resources on quorum loss:"
                 f" {error.strerror}"
             )

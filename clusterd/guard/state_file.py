@@ -24,6 +24,7 @@ from clusterd.host.guard_protocol import (
     parse_stops,
     stops_object,
 )
+from clusterd.model.guard_rule import ResetWaiver
 from clusterd.netlink.addresses import split_key
 
 _DEADLINE = struct.Struct("=d")
@@ -95,6 +96,8 @@ class StateFile:
                 "exclusive": dict(left.exclusive),
                 "stops": stops_object(left.stops),
             }
+        if waiver := (state.unreleased or state.lease).waiver:
+            content["waiver"] = waiver
         write_atomically(self._held, json.dumps(content).encode(), durable=False)
 
     def close(self) -> None:
@@ -113,11 +116,13 @@ class StateFile:
                 if isinstance(request, Hold):
                     held.append(request)
         unreleased = None
+        waiver = ResetWaiver(content.get("waiver", ""))
         if (left := content.get("unreleased")) is not None:
             unreleased = Unreleased(
                 ended=float(left["ended"]),
                 exclusive=dict(left["exclusive"]),
                 stops=parse_stops(left["stops"]),
+                waiver=waiver,
             )
         return GuardState(
             held=tuple(held),
@@ -127,6 +132,7 @@ class StateFile:
                 session=int(content["session"]),
                 exclusive=dict(content["exclusive"]),
                 stops=parse_stops(content.get("stops", {})),
+                waiver=waiver,
             ),
             forfeited=int(content["forfeited"]),
             released=int(content["released"]),

@@ -53,6 +53,8 @@ class Footprint:
     has_failed_stop: bool = False
     guard: str = ""
     """The guard's socket, beside which the cluster's own addresses are listed."""
+    ends_by_force: bool = False
+    """It has class `stop` only because of addresses that a kill pass removes."""
 
     @property
     def relevant(self) -> tuple[HostObject, ...]:
@@ -107,6 +109,7 @@ class Footprints:
                 ignores_failed_stop=found["ignores_failed_stop"],
                 has_failed_stop=found["has_failed_stop"],
                 guard=found["guard"],
+                ends_by_force=found.get("ends_by_force", False),
             )
         except FileNotFoundError:
             return None

@@ -35,7 +35,7 @@ from clusterd.host.guard_protocol import (
     send_message,
 )
 from clusterd.host.interpreter import module_command
-from clusterd.model.guard_rule import GuardRule, StopStep
+from clusterd.model.guard_rule import GuardRule, ResetWaiver, StopStep
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.safety.supervision import Hang, HangLimits, guard_limits
@@ -67,6 +67,7 @@ class GuardClient:
     kernel has removed the addresses. `on_note` receives log messages.
     `logged_watchdog` returns the watchdog timeout that the other nodes count on.
     `on_frozen(session, is_frozen)` reports that the resources were frozen or thawed.
+    `on_overdue(session)` reports that a stop is about to cause a reset of the host.
     """
 
     def __init__(
@@ -81,7 +82,11 @@ class GuardClient:
         arguments: Sequence[str] = (),
         logged_watchdog: Callable[[], float] = float,
         on_frozen: Callable[[int, bool], None] = lambda *_: None,
+        on_overdue: Callable[[int], None] = lambda _: None,
     ) -> None:
+        self._on_overdue = on_overdue
+        self.can_reset: bool | None = None
+        """Whether the guard that answered last has CAP_SYS_BOOT; None if too old."""
         self._on_frozen = on_frozen
         self.can_freeze = False
         """Whether the guard that answered last understands `freeze_until`."""
@@ -184,6 +189,7 @@ class GuardClient:
         stops: Mapping[ResourceName, StopStep] | None = None,
         *,
         freeze_until: float = 0.0,
+        waiver: ResetWaiver = ResetWaiver.NONE,
     ) -> None:
         """Tell the guard that the lease is valid until `until` (boot time).
 
@@ -197,6 +203,7 @@ class GuardClient:
             asked=asked,
             stops=cast("Mapping[str, StopStep]", stops or {}),
             freeze_until=freeze_until,
+            waiver=waiver,
         )
         self._flush(self._lease)
         self._check_stall()
@@ -336,6 +343,8 @@ class GuardClient:
                 protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
                 self.can_freeze = event.get("can_freeze") is True
+                can_reset = event.get("can_reset")
+                self.can_reset = can_reset if isinstance(can_reset, bool) else None
                 self._identify(event.get("build"))
                 if self._lease is not None:
                     self._flush(replace(self._lease, sent=boot_time()))
@@ -344,6 +353,8 @@ class GuardClient:
                 )
             case {"event": "frozen" | "thawed" as kind, "session": int() as session}:
                 self._on_frozen(session, kind == "frozen")
+            case {"event": "overdue", "session": int() as session}:
+                self._on_overdue(session)
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
                 self._log(

@@ -28,9 +28,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from pathlib import Path
-from typing import TypeAlias
+from typing import TypeAlias, TypeVar
 
-from clusterd.model.guard_rule import StopStep
+from clusterd.model.guard_rule import ResetRule, ResetWaiver, StopStep
 from clusterd.netlink.addresses import Address, canonical, split_key
 
 MAX_DATAGRAM_BYTES = 60_000
@@ -39,6 +39,7 @@ MAX_DATAGRAM_BYTES = 60_000
 PROTOCOL = 2
 
 JsonObject: TypeAlias = Mapping[str, object]
+_Choice = TypeVar("_Choice", bound=Enum)
 
 HEARD = b'{"event":"heard"}'
 """The guard's response to each lease."""
@@ -72,6 +73,8 @@ class Lease:
     With `freeze_until`, the end of the lease only freezes the resources, at most until
     then, and a valid lease thaws them. A guard that does not announce `can_freeze`
     ignores it.
+
+    A guard that does not announce `can_reset` ignores `waiver` and `StopStep.reset`.
     """
 
     until: float
@@ -81,6 +84,7 @@ class Lease:
     asked: float = 0.0
     stops: Mapping[str, StopStep] = field(default_factory=dict)
     freeze_until: float = 0.0
+    waiver: ResetWaiver = ResetWaiver.NONE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -216,6 +220,8 @@ def lease_datagram(lease: Lease, previous: Lease | None = None) -> bytes:
             message["stops"] = stops_object(lease.stops)
     if lease.freeze_until:
         message["freeze_until"] = lease.freeze_until
+    if lease.waiver:
+        message["waiver"] = lease.waiver
     return encode({**message, "sent": lease.sent, "asked": lease.asked})
 
 
@@ -227,7 +233,13 @@ def has_same_resources(one: Lease, other: Lease) -> bool:
 def stops_object(stops: Mapping[str, StopStep]) -> JsonObject:
     """Return the JSON object that `parse_stops` reads as `stops`."""
     return {
-        name: [each.level, each.stop_timeout, each.demote_timeout, each.within]
+        name: [
+            each.level,
+            each.stop_timeout,
+            each.demote_timeout,
+            each.within,
+            *([each.reset] if each.reset else []),
+        ]
         for name, each in stops.items()
     }
 
@@ -246,8 +258,9 @@ def parse_stops(found: object) -> dict[str, StopStep]:
             stop_timeout=_parse_seconds(stop, "stops"),
             demote_timeout=_parse_seconds(demote, "stops"),
             within=_parse_seconds(within, "stops"),
+            reset=_parse_choice(rest[0] if rest else "", ResetRule.NEVER),
         )
-        for name, (level, stop, demote, within, *_) in found.items()
+        for name, (level, stop, demote, within, *rest) in found.items()
     }
 
 
@@ -309,7 +322,13 @@ def _parse_lease(found: JsonObject, previous: Lease | None) -> Lease:
         asked=_parse_seconds(found.get("asked", 0.0), "asked"),
         stops=stops,
         freeze_until=_parse_seconds(found.get("freeze_until", 0.0), "freeze_until"),
+        waiver=_parse_choice(found.get("waiver"), ResetWaiver.NONE),
     )
+
+
+def _parse_choice(value: object, default: _Choice) -> _Choice:
+    """Return the enum member with this value; a newer daemon may know more of them."""
+    return next((each for each in type(default) if each.value == value), default)
 
 
 def _parse_rules(found: object) -> Mapping[str, str]:

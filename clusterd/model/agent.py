@@ -84,6 +84,7 @@ class AgentName:
         return cls("ocf", *parts)
 
 
+SCRIPT = AgentName("ocf", "clusterd", "Script")
 ALERT = AgentName("ocf", "clusterd", "Alert")
 LINUX_HA_BRIDGE = AgentName("fence", "", "fence_legacy")
 """Pacemaker's fence agent that runs the Linux-HA plugin named by `plugin`."""

@@ -107,6 +107,8 @@ class Properties:
     tiebreaker: str | None = None
     tiebreaker_agent: str | None = None
     """With `tiebreaker`, see `model.tiebreaker` (log format 4)."""
+    self_reset: bool | None = None
+    """See `held_resources.is_self_reset_on` (log format 5)."""
 
     @property
     def default_fence_action(self) -> FenceAction:

@@ -18,13 +18,33 @@ class GuardRule(StrEnum):
     PROCESS = "process"
     """Kill the resource immediately."""
     STOP = "stop"
-    """Kill it after its stop timeout. After a failed stop, let the watchdog fire."""
+    """Kill it after its stop timeout. After a failed stop, reset the host."""
     FENCE = "fence"
     """Stop feeding the watchdog."""
     UNKNOWN = "unknown"
     """Satisfy every class: kill it, and leave the watchdog unfed until it stops."""
     SUSPENDED = "suspended"
     """Nothing: it is in maintenance."""
+
+
+class ResetRule(StrEnum):
+    """Whether the guard resets its host for a resource that outlasts its time limit."""
+
+    NEVER = ""
+    UNLESS_FORCED = "unless-forced"
+    """Not if it had only processes and addresses, which the guard has removed."""
+    UNLESS_STOPPED = "unless-stopped"
+    """Its agent or the operator has said that only the stop action ends it."""
+
+
+class ResetWaiver(StrEnum):
+    """For how long no successor starts by time, so that a reset would help nobody."""
+
+    NONE = ""
+    TEMPORARY = "temporary"
+    """Nothing can be committed without this node. A later lease may revoke this."""
+    FINAL = "final"
+    """The majority waits for this session's stops, or the membership has ended."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,3 +57,4 @@ class StopStep:
     demote_timeout: float = 0.0
     within: float = 20.0
     """Its own timeouts plus the longest chain of those of its dependents."""
+    reset: ResetRule = ResetRule.NEVER

@@ -55,6 +55,15 @@ class WatchdogCaveat(Enum):
     """The guard could not open the device."""
 
 
+class ResetAbility(Enum):
+    """Whether the guard of a node can reset its host, or why not."""
+
+    READY = "ready"
+    NO_OPTION = "no-option"
+    OLD_GUARD = "old-guard"
+    NO_CAPABILITY = "no-capability"
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
     """One node of the cluster.
@@ -97,6 +106,16 @@ class Member:
     """Log format 3."""
     is_vote_suspended: bool = False
     """One of two nodes has no vote only until its daemon is back (log format 4)."""
+    reported_reset: ResetAbility | None = None
+    """Log format 5. None stands for NO_OPTION, which older planners cannot load."""
+    overdue_session: int = 0
+    """The session in which its guard may have given up on a stop. Unless this is 0,
+    time does not release class `stop` (log format 5)."""
+
+    @property
+    def reset_ability(self) -> ResetAbility:
+        """Whether its guard can reset the host, as the node last reported it."""
+        return self.reported_reset or ResetAbility.NO_OPTION
 
     @property
     def kind(self) -> MemberKind:

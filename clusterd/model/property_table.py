@@ -204,6 +204,15 @@ PROPERTY_TABLE = (
         " the machine is paused, so shared storage may then be mounted twice.",
     ),
     PropertySpec(
+        key="self-reset",
+        pacemaker_names=(),
+        type=PropertyType.BOOLEAN,
+        unset="true; false in a cluster created before 0.5.0",
+        description="Let a node without a watchdog reset itself if it has lost quorum"
+        " and cannot stop a resource of release class `stop` in time. Otherwise that"
+        " resource can run twice.",
+    ),
+    PropertySpec(
         key="concurrent-fencing",
         pacemaker_names=("concurrent-fencing",),
         type=PropertyType.BOOLEAN,

@@ -10,7 +10,7 @@ from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.membership.machine import Outgoing
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
-from clusterd.model.guard_rule import StopStep
+from clusterd.model.guard_rule import ResetWaiver, StopStep
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
 from clusterd.model.proxy import ProxySpec
@@ -115,6 +115,7 @@ class HoldLease:
     stops: Mapping[ResourceName, StopStep] = field(default_factory=dict)
     freeze_until: float = 0.0
     resumes: bool = False
+    waiver: ResetWaiver = ResetWaiver.NONE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,7 +9,7 @@ from clusterd.fencing import inputs as fencing
 from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
 from clusterd.model.agent import AgentName
-from clusterd.model.membership import WatchdogCaveat
+from clusterd.model.membership import ResetAbility, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import SyncResult
 from clusterd.model.secrets import SecretRevision
@@ -100,6 +100,13 @@ class GuardReleased:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class GuardOverdue:
+    """A stop of this session has failed or is late, so the guard may reset the host."""
+
+    session: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class GuardFrozen:
     """The guard has frozen the resources of this session, or has thawed them again."""
 
@@ -127,6 +134,7 @@ class GuardAttached:
     watchdog: float = 0.0
     watchdog_caveat: WatchdogCaveat | None = None
     can_freeze: bool = False
+    reset_ability: ResetAbility = ResetAbility.NO_OPTION
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -296,6 +304,7 @@ Input: TypeAlias = (
     | RunnerLost
     | GuardReleased
     | GuardFrozen
+    | GuardOverdue
     | GuardStalled
     | GuardAttached
     | FilesWritten

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 from clusterd.membership.renewals import Renewals
 from clusterd.model.exclusive import asks_to_stop
-from clusterd.model.guard_rule import GuardRule, StopStep
-from clusterd.model.membership import Member, MemberState, machine_boot_id
+from clusterd.model.guard_rule import GuardRule, ResetWaiver, StopStep
+from clusterd.model.membership import Member, MemberState, ResetAbility, machine_boot_id
 from clusterd.model.names import (
     InstanceName,
     NodeName,
@@ -15,6 +15,7 @@ from clusterd.model.names import (
     instance_name,
 )
 from clusterd.model.protection import Protection
+from clusterd.model.reset_rule import reset_rule
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
@@ -24,6 +25,7 @@ from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import FROZEN_MAX, Timing
 from clusterd.state.held_resources import (
     guard_rules,
+    is_self_reset_on,
     leased_resources,
     unfreezable_resources,
 )
@@ -39,14 +41,17 @@ def exclusive_on(state: Replicated, node: NodeName) -> dict[InstanceName, str]:
     }
 
 
-def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
+def stops_on(
+    state: Replicated, node: NodeName, *, can_reset: bool = False
+) -> dict[ResourceName, StopStep]:
     """Return how `node` stops its exclusive resources when it loses its lease.
 
     The recorded time limit overrides the configured one: the coordinator waits for it.
     """
     plan = stop_plan(state.configuration)
     steps: dict[ResourceName, StopStep] = {}
-    for name in guard_rules(state, node):
+    resets = can_reset and is_self_reset_on(state)
+    for name, rule in guard_rules(state, node).items():
         steps[name] = plan.get(name, StopStep())
         history = state.status.of(node, name)
         if history is not None and history.protection is not None:
@@ -54,6 +59,9 @@ def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
             # A resource that was removed from the configuration keeps its time.
             step = plan.get(name, StopStep(stop_timeout=within))
             steps[name] = _as_recorded(step, history.protection)
+        if resets and rule in (GuardRule.STOP, GuardRule.UNKNOWN):
+            reset = reset_rule(state.configuration, name, history)
+            steps[name] = replace(steps[name], reset=reset)
     return steps
 
 
@@ -144,6 +152,8 @@ class LeaseHolder:
         self._next_query_at = 0.0
         self._needs_quorum: bool | None = None
         self._can_freeze = False
+        self._can_reset = False
+        self._waiver = ResetWaiver.NONE
         self._is_freezable = False
         self._freeze_until = 0.0
         """The end of the guard's permission to freeze; 0 if it has none."""
@@ -197,6 +207,7 @@ class LeaseHolder:
         """
         self.is_guarded = True
         self._can_freeze = guard.can_freeze
+        self._can_reset = guard.reset_ability is ResetAbility.READY
         self._seen = None
         if self.is_frozen:  # Its report of the thaw may have been lost.
             self.forfeit(self._session)
@@ -246,6 +257,10 @@ class LeaseHolder:
             self._drop_lease()
             self._sent_exclusive = {}
             self._first_query_at = self._next_query_at = 0.0
+        waiver = self._reset_waiver(state, alone=alone)
+        if waiver is not self._waiver:
+            self._waiver = waiver
+            self._sent_stops, self._next_query_at = {}, 0.0  # Tell the guard at once.
         if self.is_over(now) or self._is_closed(state):
             self.forfeit(self._session)
         if self._session <= self.forfeited or not self.is_guarded:
@@ -282,8 +297,24 @@ class LeaseHolder:
                 stops=self._stops,
                 freeze_until=freeze_until,
                 resumes=resumes,
+                waiver=waiver,
             )
         ]
+
+    @property
+    def postpones_reset(self) -> bool:
+        """Whether the guard was told that nothing is committed without this node."""
+        return self._waiver is ResetWaiver.TEMPORARY
+
+    def _reset_waiver(self, state: Replicated, *, alone: bool) -> ResetWaiver:
+        """Return for how long no other node starts our class `stop` by time."""
+        own = state.member(self._node)
+        if not self._can_reset or own is None:
+            return ResetWaiver.NONE
+        if state.destroyed_by or own.overdue_session == self._session > 0:
+            return ResetWaiver.FINAL
+        is_released = own.state is MemberState.OFFLINE or Release.STOP in own.cleared
+        return ResetWaiver.TEMPORARY if alone and not is_released else ResetWaiver.NONE
 
     def _is_quorum_required(self, state: Replicated) -> bool:
         if self._needs_quorum is None:
@@ -359,6 +390,7 @@ class LeaseHolder:
                 exclusive=self._exclusive,
                 stops=self._stops,
                 asked=now if is_last else 0.0,
+                waiver=self._waiver,
             )
         ]
 
@@ -391,5 +423,6 @@ class LeaseHolder:
                 and not state.is_remote(self._node)
                 and not unfreezable_resources(state, self._node)
             )
-            if (stops := stops_on(state, self._node)) != self._stops:
+            stops = stops_on(state, self._node, can_reset=self._can_reset)
+            if stops != self._stops:
                 self._stops = stops

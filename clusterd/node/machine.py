@@ -67,6 +67,7 @@ from clusterd.node.inputs import (
     GateCalled,
     GuardAttached,
     GuardFrozen,
+    GuardOverdue,
     GuardReleased,
     GuardStalled,
     Input,
@@ -498,7 +499,13 @@ class NodeMachine:
             case ProxySynced() | GateCalled() | ProxyFilesChanged() | ProxySpecFound():
                 self._balancers.handle(event, self._now)
                 return self._run_balancers()
-            case GuardAttached() | GuardStalled() | GuardReleased() | GuardFrozen():
+            case (
+                GuardAttached()
+                | GuardStalled()
+                | GuardReleased()
+                | GuardFrozen()
+                | GuardOverdue()
+            ):
                 self._host.on_guard(event)
                 return self._renew_lease()
             case Planned() | PlanFailed() if event.correlation_id < 0:
@@ -745,6 +752,8 @@ class NodeMachine:
         effects = list(output.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
             effects.extend(self._on_state_changed())
+        if self._host.lease.postpones_reset and not self._pair.renews_alone:
+            effects.extend(self._renew_lease())  # Before the new entry is saved.
         self._membership.report_new_refusals(self._now)
         if output.has_restored:
             self._host.operations.resync()
@@ -919,8 +928,8 @@ class NodeMachine:
         effects.extend(
             self._host.renew_lease(self._driver.voters, alone=self._pair.renews_alone)
         )
-        if thaw := self._host.take_thaw():
-            self._proposer.submit_report(thaw, self._now)
+        for report in self._host.take_reports():
+            self._proposer.submit_report(report, self._now)
         if self._host.has_unblocked_operations:
             effects.extend(self._dispatch_operations())
         return effects

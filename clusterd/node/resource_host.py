@@ -23,7 +23,6 @@ from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
 from clusterd.executor.results import result_without_agent
 from clusterd.membership.renewals import Renewals
-from clusterd.model.backoff import configured_on_fail
 from clusterd.model.exclusive import release_of, release_setting
 from clusterd.model.format_changes import (
     MONITOR_EVIDENCE_FORMAT,
@@ -35,6 +34,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberState, machine_boot_id
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.note import Level, Note
+from clusterd.model.reset_rule import ignores_failed_stop
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Operation
 from clusterd.node.deleted_resources import DeletedResources
@@ -45,22 +45,26 @@ from clusterd.node.inputs import (
     FilesWritten,
     GuardAttached,
     GuardFrozen,
+    GuardOverdue,
     GuardReleased,
     GuardStalled,
     SecretsInstalled,
 )
 from clusterd.node.lease import LeaseHolder
 from clusterd.node.operations import OperationInbox
+from clusterd.node.reset_reports import ResetReports
 from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.lease import Voters
-from clusterd.state.command import ReportThaw
+from clusterd.state.command import Command, ReportThaw
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 
 RunnerInput: TypeAlias = AgentExited | Noticed | RunnerAttached | RunnerLost
-GuardInput: TypeAlias = GuardAttached | GuardStalled | GuardReleased | GuardFrozen
+GuardInput: TypeAlias = (
+    GuardAttached | GuardStalled | GuardReleased | GuardFrozen | GuardOverdue
+)
 ResultSink: TypeAlias = Callable[[OperationResult, float, int], None]
 """Takes a result, the current time and the number of agents that are still running."""
 
@@ -93,6 +97,7 @@ class ResourceHost:
         self._paused: frozenset[ResourceName] = frozenset()
         self._frozen_at: float | None = None
         self._thaw: ReportThaw | None = None
+        self._reset_reports = ResetReports(settings.name)
         self._executor_at: float | None = None
         self._runner = RunnerWatch(now)
         self._guard_overdue_at = inf if settings.is_witness else now + REPORT_AFTER
@@ -136,6 +141,7 @@ class ResourceHost:
                 self._renewals.has_filter = event.has_filter
                 self._renewals.watchdog = event.watchdog
                 self._renewals.watchdog_caveat = event.watchdog_caveat
+                self._reset_reports.ability = event.reset_ability
                 self.lease.on_guard_attached(event, self._state().member(self._name))
             case GuardStalled():
                 # Kernel lease timers are no longer renewed: give up the session so that
@@ -143,6 +149,8 @@ class ResourceHost:
                 self.forfeit_session()
             case GuardReleased(session=session, asked=asked):
                 self.lease.on_guard_released(session, asked)
+            case GuardOverdue(session=session):
+                self._reset_reports.overdue_session = session
             case GuardFrozen():
                 self.lease.on_guard_frozen(event, self._now)
 
@@ -195,10 +203,11 @@ class ResourceHost:
                 self._thaw = ReportThaw(node=self._name, seconds=lasted, wall=wall)
         return [LogNote(note=Note(name=name, level=Level.WARNING, text=text))]
 
-    def take_thaw(self) -> ReportThaw | None:
-        """Return, once, the report of a freeze that `renew_lease` has seen end."""
+    def take_reports(self) -> list[Command]:
+        """Return, once, the commands to propose after `renew_lease`."""
         thaw, self._thaw = self._thaw, None
-        return thaw
+        reports = self._reset_reports.take(self._state(), self.lease, self._now)
+        return [*reports, thaw] if thaw else reports
 
     def _check_helpers(self) -> list[Effect]:
         """Report overdue helpers; give up the session if nothing can be executed.
@@ -391,12 +400,10 @@ class ResourceHost:
             )
             run = replace(run, inspect=finds_evidence)
         release, is_explicit = release_setting(state.configuration, name)
-        stops = (each for each in primitive.operations if each.name == "stop")
-        on_fail = configured_on_fail(state.configuration, stops)
         return replace(
             run,
             release=release.value if release and is_explicit else "",
-            ignores_failed_stop=on_fail == {"ignore"},
+            ignores_failed_stop=ignores_failed_stop(state.configuration, primitive),
         )
 
     def _bind_to_lease(

@@ -161,6 +161,8 @@ class ReleaseBounds:
     so the reset comes within two timeouts.
 
     `stop_startup`: the time allowed for starting the process that runs the stops.
+
+    `self_reset`: the time allowed for the guard's reset of its host.
     """
 
     kernel_filter: float = 0.1
@@ -168,6 +170,7 @@ class ReleaseBounds:
     process: float = 1.0
     watchdog_margin: float = 1.0
     stop_startup: float = 1.0
+    self_reset: float = 2.0
 
     def of(
         self,
@@ -176,12 +179,14 @@ class ReleaseBounds:
         has_filter: bool,
         watchdog: float = 0.0,
         stop: float = 0.0,
+        resets_itself: bool = False,
     ) -> float | None:
         """Return the bound of a release class; None if lease expiry never releases it.
 
         `watchdog`: the node's watchdog timeout in seconds; 0 if it has none. `stop`:
         for class `stop`, the seconds that the agents may take. After that the guard
-        kills the resource and stops feeding the watchdog.
+        kills the resource and stops feeding the watchdog, or with `resets_itself`
+        resets a host that has none.
         """
         reset = 2 * watchdog + self.watchdog_margin if watchdog else None
         match release:
@@ -192,6 +197,8 @@ class ReleaseBounds:
             case Release.PROCESS:  # A container may have an address, too.
                 return max(self.process, self.kernel_lifetime)
             case Release.STOP:
+                if resets_itself and not watchdog:
+                    reset = self.process + self.self_reset
                 killed = self.process if has_filter else self.kernel_lifetime
                 return self.stop_startup + stop + max(killed, reset or 0.0)
             case Release.FENCE:

@@ -136,7 +136,7 @@ class CheckerSet:
             self._at_most_one.recheck_node(node)
 
     def stop_failed(self, node: NodeName, name: ResourceName) -> None:
-        """Record that the teardown on a node without a watchdog left a resource."""
+        """Record that the teardown on a node that is not reset left a resource."""
         self._exemptions.stop_failed(node, name)
 
     def renewed(self, node: NodeName, state: Replicated) -> None:

@@ -256,6 +256,7 @@ class Computer:
             on_agent=self._on_agent,
             refuses=partial(env.refuses, self.name),
             on_survivor=self._on_survivor,
+            reboot=partial(self._reset, "guard") if env.self_reset else None,
         )
         self.proxy = Proxy(host)
         watchdog = Watchdog(
@@ -285,8 +286,8 @@ class Computer:
             self._env.truth.vanish(name, self.name)
         self._env.truth.resume_node(self.name)
 
-    def _reset(self) -> None:
-        self.log("the watchdog resets the machine")
+    def _reset(self, by: str = "watchdog") -> None:
+        self.log(f"the {by} resets the machine")
         self.power_off()
         self.loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), self.boot)
 
@@ -625,5 +626,6 @@ class Computer:
 
     def _on_failed_stop(self, name: ResourceName) -> None:
         host = self.host
-        if host is not None and not self._env.watchdog and not host.has_process(name):
+        is_enforced = self._env.watchdog or self._env.self_reset
+        if host is not None and not is_enforced and not host.has_process(name):
             self.observer.stop_failed(self.name, name)

@@ -85,7 +85,7 @@ class Observer(Protocol):
         ...
 
     def stop_failed(self, node: NodeName, name: ResourceName) -> None:
-        """Record that the teardown on a node without a watchdog left a resource."""
+        """Record that the teardown on a node that is not reset left a resource."""
         ...
 
     def renewed(self, node: NodeName, state: Replicated) -> None:
@@ -119,7 +119,8 @@ class Environment:
     kinds: Mapping[ResourceName, Kind]
     watchdog: int
     is_virtual: bool
-    """Both as in `scenario`."""
+    self_reset: bool
+    """These three as in `scenario`."""
     observer: Observer
     on_answer: Callable[[Respond], None]
     refuses: Callable[[NodeName, RunAgent], bool]

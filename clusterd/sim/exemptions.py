@@ -11,8 +11,9 @@ machine has no watchdog.
 
 A process outlives the SIGKILL at the end of a lease. This exempts the same classes.
 
-A stop fails on a node without a watchdog. This exempts that one activation of a
-resource of class `stop`, if the node was released by time and not by its own report.
+A stop fails on a node with neither a watchdog nor the self-reset. This exempts that one
+activation of a resource of class `stop`, if the node was released by time and not by
+its own report.
 """
 
 from collections import Counter
@@ -68,7 +69,7 @@ class Exemptions:
         return not self._open[node, release]
 
     def stop_failed(self, node: NodeName, name: ResourceName) -> None:
-        """Record that the teardown on a node without a watchdog left a resource."""
+        """Record that the teardown on a node that is not reset left a resource."""
         self._failed.setdefault(node, {})[name] = self._truth.activation(name, node)
         self._abandon(node)
 

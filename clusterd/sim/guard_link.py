@@ -5,9 +5,15 @@ from typing import cast
 
 from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
 from clusterd.model.guard_rule import StopStep
-from clusterd.model.membership import WatchdogCaveat
+from clusterd.model.membership import ResetAbility, WatchdogCaveat
 from clusterd.node.effects import HoldLease
-from clusterd.node.inputs import GuardAttached, GuardFrozen, GuardReleased, GuardStalled
+from clusterd.node.inputs import (
+    GuardAttached,
+    GuardFrozen,
+    GuardOverdue,
+    GuardReleased,
+    GuardStalled,
+)
 from clusterd.node.machine import NodeMachine
 from clusterd.safety.timing import REMOTE
 from clusterd.sim.daemon import Daemon
@@ -75,6 +81,9 @@ class GuardLink:
                 if event["watchdog"] and self._guard.watchdog.is_virtual
                 else None,
                 can_freeze=event["can_freeze"] is True,
+                reset_ability=ResetAbility.READY
+                if self._host.reboot
+                else ResetAbility.NO_OPTION,
             )
             daemon.feed(attached)
         elif event["event"] == "released":
@@ -84,6 +93,8 @@ class GuardLink:
                 asked=cast("float", event.get("asked", 0.0)),
             )
             daemon.feed(released)
+        elif event["event"] == "overdue":
+            daemon.feed(GuardOverdue(session=cast("int", event["session"])))
         elif event["event"] in ("frozen", "thawed"):
             session, is_frozen = (
                 cast("int", event["session"]),
@@ -113,5 +124,6 @@ class GuardLink:
             asked=wanted.asked,
             stops=cast("Mapping[str, StopStep]", wanted.stops),
             freeze_until=wanted.freeze_until,
+            waiver=wanted.waiver,
         )
         self._guard.send(self, lease)

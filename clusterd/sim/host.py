@@ -40,6 +40,8 @@ class Host:
     """Whether the agent refuses a start or promotion, because of the data."""
     on_survivor: Callable[[], None] = lambda: None
     """Called when a process outlives the SIGKILL at the end of a lease."""
+    reboot: Callable[[], None] | None = None
+    """Resets the machine; None if its daemon has no `--self-reset`."""
     unknown: set[int] = field(default_factory=set)
     """The activations whose process the node did not start, and cannot find."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
+from clusterd.safety.timing import BOUNDS
 from clusterd.sim.agents import Agents, Behavior
 from clusterd.sim.clocks import WALL_EPOCH
 from clusterd.sim.computer import Computer
@@ -62,6 +63,8 @@ class LeaseFaults:
                 agents.set_behavior(node, name, Behavior.NORMAL)
 
         wait = 2 * lease + 2 * scenario.watchdog + 1.5 * max(STOP_TIMEOUTS)
+        if scenario.self_reset:
+            wait += BOUNDS.self_reset
         return Fault(text=text, heal=heal, at_least=rng.between(0.7, 1.3) * wait)
 
     def cut_in_maintenance(self, workload: Workload) -> Fault:

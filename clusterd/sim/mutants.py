@@ -81,6 +81,18 @@ def _with_watchdog(enforcer: type[LeaseEnforcer], kind: Kind) -> Product:
     )
 
 
+def _with_self_reset(build: GuardBuild) -> Product:
+    """Return a bug that shows where the wait for a route rests on the self-reset."""
+
+    def needs(scenario: Scenario) -> bool:
+        kinds = {scenario.kinds[name] for name in scenario.apps}
+        has_routes = kinds - {Kind.PROCESS} == {Kind.ROUTE}
+        return scenario.self_reset and _relies_on_lease(scenario) and has_routes
+
+    focus = Focus.BAD_TEARDOWN
+    return Product(guard=build, theme=Theme.LEASES, focus=focus, needs=needs)
+
+
 def _of_two(build: NodeFactory) -> Product:
     """Return a mutant that shows only in a two-node cluster without a witness."""
     return Product(build=build, theme=Theme.LEASES, nodes=2)
@@ -184,6 +196,7 @@ MUTANTS: Final = {
     "ignores-stop-timeouts": _in_leases(node.IgnoresStopTimeouts),
     "skips-maintenance-probe": _in_leases(node.SkipsMaintenanceProbe),
     "guard-never-stops": _in_guard(GuardBuild(host=guard.NeverStops)),
+    "guard-never-resets": _with_self_reset(GuardBuild(host=guard.NeverResets)),
     "guard-feeds-failed-stop": _with_watchdog(guard.FeedsAfterFailedStop, Kind.ROUTE),
     "guard-forgets-starving": _with_watchdog(guard.ForgetsStarving, Kind.ROUTE),
     "guard-reports-mid-teardown": _with_watchdog(

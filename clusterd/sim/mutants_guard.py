@@ -14,6 +14,14 @@ from clusterd.sim.teardown import SimulatedHost
 _OVERSLEEP = 2.0
 
 
+class NeverResets(SimulatedHost):
+    """The host keeps running after a stop has outlasted its bound."""
+
+    def reset(self, resources: Sequence[str]) -> None:
+        """Do nothing."""
+        del resources
+
+
 class NeverKills(SimulatedHost):
     """A kill pass finds nothing."""
 

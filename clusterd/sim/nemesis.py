@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
+from clusterd.model.format_changes import REJOIN_FORMAT
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FROZEN_MAX, REMOTE
@@ -36,7 +37,6 @@ from clusterd.sim.stall_faults import StalledMember
 from clusterd.sim.timing_changes import cut_during_change
 from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
-from clusterd.state.formats import FORMAT
 
 COMBINATION_SHARE = 0.35
 """The fraction of faults drawn from `_COMBINATIONS`, in the seeds that have them."""
@@ -157,7 +157,7 @@ class Nemesis:
 
     def _combinations(self) -> list[tuple[int, Focus]]:
         scenario, found = self._scenario, list(_COMBINATIONS)
-        if scenario.has_database and scenario.format == FORMAT:
+        if scenario.has_database and scenario.format >= REJOIN_FORMAT:
             found += _DATABASE_COMBINATIONS
         if scenario.is_synchronous:
             found.append((15, Focus.LAGGING_REPLICA))

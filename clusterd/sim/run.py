@@ -338,6 +338,7 @@ class Run:
             kinds=scenario.kinds,
             watchdog=scenario.watchdog,
             is_virtual=scenario.is_virtual,
+            self_reset=scenario.self_reset,
             observer=self._checkers,
             on_answer=self._workload.answered,
             refuses=self._replication.refuses,
@@ -435,6 +436,7 @@ def _describe(scenario: Scenario) -> str:
         f" snapshot every {scenario.snapshot_every}, without quorum"
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s"
         f"{' (virtual)' * scenario.is_virtual},"
+        f"{' self-reset,' * scenario.self_reset}"
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
         f"{', synchronous replication' * scenario.is_synchronous}"

@@ -15,6 +15,7 @@ from clusterd.model.constraint import (
     OrderKind,
     RuledLocation,
 )
+from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.load_balancer import (
     Algorithm,
     HealthCheck,
@@ -58,7 +59,7 @@ from clusterd.sim.promotable_clone import (
 )
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.tiebreaker import StorageKind
-from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2, FORMAT_3
+from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4
 
 
 class Theme(Enum):
@@ -205,6 +206,8 @@ class Scenario:
     """The watchdog timeout in seconds; 0 for none."""
     is_virtual: bool = False
     """The watchdog stops while its machine is paused."""
+    has_reset_option: bool = False
+    """The daemons have `--self-reset`."""
     format: int = FORMAT
     """The initial log format (`state.formats`).
 
@@ -226,6 +229,11 @@ class Scenario:
     """The address has `on-doubt: start`, and so is not exclusive."""
     stops_without_quorum: bool = False
     """The resources have an explicit `on-doubt: stop`."""
+
+    @property
+    def self_reset(self) -> bool:
+        """Whether the guards reset their hosts; those of an upgraded cluster do not."""
+        return self.has_reset_option and self.format >= SELF_RESET_FORMAT
 
     @property
     def members(self) -> tuple[NodeName, ...]:
@@ -362,6 +370,9 @@ def _draw_full_members(seed: int, nodes: int, theme: Theme | None) -> Scenario:
         is_virtual=has_watchdog
         and log_format >= FORMAT_3
         and SeededRandom(seed, "virtual").chance(0.3),
+        has_reset_option=theme is not Theme.LOG
+        and not has_watchdog
+        and SeededRandom(seed, "self-reset").chance(0.7),
         format=log_format,
         witness=votes.pick(names[1:]) if has_witness else None,
         faster=faster if log_format >= FORMAT_2 else None,
@@ -375,7 +386,9 @@ def _draw_format(rng: SeededRandom) -> int:
         return FORMAT_1
     if rng.chance(0.1):
         return FORMAT_2
-    return FORMAT_3 if rng.chance(0.06) else FORMAT
+    if rng.chance(0.06):
+        return FORMAT_3
+    return FORMAT_4 if rng.chance(0.08) else FORMAT
 
 
 def _with_drift(timing: Timing) -> Timing:

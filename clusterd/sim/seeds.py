@@ -7,12 +7,12 @@ may replace the real code.
 from dataclasses import replace
 
 from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.model.format_changes import PAIR_FORMAT, REJOIN_FORMAT
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.run import Product, RunResult, run_scenario
 from clusterd.sim.scenario import Focus, Scenario, Theme, draw
 from clusterd.sim.tiebreaker import StorageKind
-from clusterd.state.formats import FORMAT
 
 STREAM_SHARE = 0.15
 """The fraction of seeds with a stream of attribute updates."""
@@ -47,12 +47,12 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     )
     is_drawn = is_real and SeededRandom(seed, "attribute stream").chance(STREAM_SHARE)
     focus, rng = product.focus, SeededRandom(seed, "replication")
-    is_plain = scenario.has_database and scenario.format == FORMAT
+    is_plain = scenario.has_database and scenario.format >= REJOIN_FORMAT
     is_plain = is_plain and not scenario.remotes
     if is_real and is_plain and rng.chance(DATABASE_FOCUS_SHARE):
         focus = rng.pick(_DATABASE_FOCUSES)
     is_synchronous = focus is Focus.LAGGING_REPLICA or (is_real and rng.chance(0.5))
-    if scenario.format == FORMAT and scenario.theme is not Theme.LOG:
+    if scenario.format >= PAIR_FORMAT and scenario.theme is not Theme.LOG:
         scenario = _with_pair_settings(scenario, product)
         focus = focus or scenario.focus
     return replace(

@@ -16,6 +16,9 @@ from clusterd.sim.host import Host
 DYING_MAX = 0.6
 """Seconds that a process may outlive SIGKILL. With a restart of the guard this is
 still within `safety.timing.BOUNDS.process`."""
+RESET_MAX = 1.0
+"""Seconds that a reset may take. With a restart of the guard this is still within
+`BOUNDS.self_reset`."""
 STARTUP = (0.05, 0.6)
 """Seconds until the teardown process runs; see `BOUNDS.stop_startup`."""
 
@@ -179,6 +182,18 @@ class SimulatedHost:
     def is_tearing_down(self) -> bool:
         """Return whether the teardown that this guard started is still running."""
         return self._teardown is not None and not self._teardown.is_done
+
+    def ends_by_force(self, instance: str) -> bool:
+        """Return False: no simulated resource of class `stop` owns an address."""
+        del instance
+        return False
+
+    def reset(self, resources: Sequence[str]) -> None:
+        """Reset the machine, which takes a moment."""
+        host = self._host
+        assert host.reboot is not None, "a reset needs --self-reset"
+        host.log(f"guard calls reboot for {', '.join(resources)}")
+        host.after(host.rng.between(0.001, RESET_MAX), host.reboot)
 
     def _kill(self, name: ResourceName) -> bool:
         host = self._host

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import assert_never
 
 from clusterd.state import command as commands
-from clusterd.state import configuration, enrolment, membership
+from clusterd.state import configuration, enrolment, membership, self_reset
 from clusterd.state.attributes import set_attributes
 from clusterd.state.backup import confirm_restore, restore
 from clusterd.state.command import Command, Proposal
@@ -143,6 +143,12 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.release(state, command)
         case commands.ReportThaw():
             return membership.report_thaw(state, command)
+        case commands.ReportResetAbility():
+            return self_reset.report_ability(state, command)
+        case commands.ReportStops():
+            return self_reset.report_stops(state, command)
+        case commands.ReportReset():
+            return self_reset.report_reset(state, command)
         case commands.ReportIsolation():
             return report_isolation(state, command)
         case commands.SetTiebreaker():

@@ -15,7 +15,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion
-from clusterd.model.membership import MemberKind, Proof, WatchdogCaveat
+from clusterd.model.membership import MemberKind, Proof, ResetAbility, WatchdogCaveat
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
@@ -508,6 +508,35 @@ class ReportThaw:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportResetAbility:
+    """Record whether the guard of `node` can reset its host (format 5)."""
+
+    node: NodeName
+    ability: ResetAbility
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportStops:
+    """Make the majority wait for the stops of a session without a bound (format 5).
+
+    Without `is_overdue`, end that wait: `node` has a lease in this later session.
+    """
+
+    node: NodeName
+    session: int
+    is_overdue: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReportReset:
+    """Record that `node` reset itself at `wall` because of `resources` (format 5)."""
+
+    node: NodeName
+    resources: tuple[str, ...]
+    wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportIsolation:
     """Probe on `node` what it may have started or stopped without quorum (format 4).
 
@@ -712,6 +741,9 @@ Command: TypeAlias = (
     | SetSecret
     | ExpireUsers
     | ReportThaw
+    | ReportResetAbility
+    | ReportStops
+    | ReportReset
     | ReportIsolation
     | SetTiebreaker
 )

@@ -60,6 +60,7 @@ ProblemKind = Literal[
     "fence-device-slow",
     "watchdog-unusable",
     "watchdog-virtual",
+    "self-reset-unusable",
     "resource-not-running",
     "resource-failed",
     "resource-on-lost-node",
@@ -216,6 +217,8 @@ class ProtectionDocument(TypedDict):
     `waits_for` is the resource whose ordering or longer stop timeout causes this wait;
     empty if it is the resource itself. `needs` is the more cautious class that its node
     found, if `release:` overrides that; the resource may then run twice.
+    `failed_stop` is present for class `stop`: if the stop fails without quorum, the
+    host is `reset`, or the resource can run `twice`, or its errors are `ignored`.
     """
 
     resource: str
@@ -229,6 +232,7 @@ class ProtectionDocument(TypedDict):
     has_fencing: bool
     advice: str
     needs: NotRequired[str]
+    failed_stop: NotRequired[Literal["reset", "twice", "ignored"]]
 
 
 class UsageDocument(TypedDict):

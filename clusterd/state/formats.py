@@ -12,6 +12,7 @@ from typing import Any
 from clusterd.model import load_balancer as lb
 from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
 from clusterd.model.configuration import Configuration, OperationDefaults, Properties
+from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
 from clusterd.model.resource import (
     Clone,
@@ -49,7 +50,11 @@ _NEWEST_FORMAT = {
 }
 """The newest format of each earlier release."""
 _FIRST_NEW_FIELD: dict[type, dict[str, int]] = {
-    Properties: {"trust_vm_watchdog": FORMAT_3, "tiebreaker": FORMAT_4},
+    Properties: {
+        "trust_vm_watchdog": FORMAT_3,
+        "tiebreaker": FORMAT_4,
+        "self_reset": SELF_RESET_FORMAT,
+    },
     Clone: {"synchronous_replicas": FORMAT_4},
     BalancerApiSettings: {"ports": FORMAT_3, "max_connections": FORMAT_4},
     AddressRange: {"group": FORMAT_3},
@@ -96,7 +101,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         reset = partial(replace, ignores_target=False)
         tops = tuple(map_primitives(each, reset) for each in configuration.resources)
         configuration = replace(configuration, resources=tops)
-    parts = ["properties", "balancer_api"] if number < FORMAT_4 else []
+    parts = ["properties", "balancer_api"] if number < FORMAT_5 else []
     if number < FORMAT_4 and any(_clone_settings(configuration)):
         parts.append("resources")
     if number < FORMAT_3:

@@ -12,7 +12,7 @@ from clusterd.model.exclusive import activating_operation, is_unleased
 from clusterd.model.fence_hosts import may_target
 from clusterd.model.guard_rule import GuardRule, StopStep
 from clusterd.model.isolation import started_without_quorum
-from clusterd.model.membership import Member, WatchdogCaveat
+from clusterd.model.membership import Member, ResetAbility, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import stops_only_processes
@@ -151,14 +151,36 @@ def release_bound(state: Replicated, member: Member, release: Release) -> float 
 
     None: until it is fenced.
     """
+    if is_stop_awaited(member, release):
+        return None
     has_filter = member.has_filter
     if release is Release.FENCE:
         watchdog = effective_watchdog(state, member)
         return BOUNDS.of(release, has_filter=has_filter, watchdog=watchdog)
     stop = stop_wait(state, member.name) if release is Release.STOP else 0.0
     return BOUNDS.of(
-        release, has_filter=has_filter, watchdog=member.watchdog, stop=stop
+        release,
+        has_filter=has_filter,
+        watchdog=member.watchdog,
+        stop=stop,
+        resets_itself=resets_itself(state, member),
     )
+
+
+def is_stop_awaited(member: Member, release: Release) -> bool:
+    """Tell whether the member's report of an overdue stop keeps this class held."""
+    return release is Release.STOP and bool(member.overdue_session)
+
+
+def is_self_reset_on(state: Replicated) -> bool:
+    """Return the property `self-reset`, or this cluster's default for it."""
+    configured = state.configuration.properties.self_reset
+    return state.resets_by_default if configured is None else configured
+
+
+def resets_itself(state: Replicated, member: Member) -> bool:
+    """Tell whether the member's guard enforces class `stop` by resetting its host."""
+    return is_self_reset_on(state) and member.reset_ability is ResetAbility.READY
 
 
 def effective_watchdog(state: Replicated, member: Member) -> float:

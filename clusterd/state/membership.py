@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.fencing import CONFIRMED_BY, FencingState
+from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.status import NodeHistory
 from clusterd.state.activity import reset_for_probe
@@ -21,7 +22,11 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.formats import FORMAT_2, FORMAT_3, with_format
-from clusterd.state.held_resources import held_resources, started_without_quorum_on
+from clusterd.state.held_resources import (
+    held_resources,
+    is_stop_awaited,
+    started_without_quorum_on,
+)
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.join_claims import check_remote_address
 from clusterd.state.kills import record_session_kills, with_killed
@@ -58,6 +63,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         cluster=command.cluster,
         members=(member,),
         next_raft_id=command.raft_id + 1,
+        resets_by_default=command.format >= SELF_RESET_FORMAT,
     )
     event = entry(
         "founded",
@@ -279,6 +285,8 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
         return state, not_safe(f"{command.node} is not lost")
     if command.release in member.cleared:
         return state, Accepted(index=state.index)
+    if is_stop_awaited(member, command.release):
+        return state, _overdue_stop(member)
     cleared = replace(member, cleared=(*member.cleared, command.release))
     event = entry(
         "node-cleared",
@@ -289,6 +297,10 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
         cause="its lease ran out",
     )
     return accept(state.with_member(cleared), event)
+
+
+def _overdue_stop(member: Member) -> Refused:
+    return not_safe(f"{member.name} has reported a stop that has not succeeded")
 
 
 def is_releasable(state: Replicated, member: Member, proof: Proof) -> bool:
@@ -307,8 +319,16 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
         or not is_releasable(state, member, command.proof)
     ):
         return state, not_safe(f"{command.node} is not lost")
+    if command.proof is Proof.LEASE and member.overdue_session:
+        held = held_resources(state, member.name).values()
+        if any(is_stop_awaited(member, each) for each in held):
+            return state, _overdue_stop(member)
     offline = replace(
-        member, state=MemberState.OFFLINE, since_wall=command.wall, proof=command.proof
+        member,
+        state=MemberState.OFFLINE,
+        since_wall=command.wall,
+        proof=command.proof,
+        overdue_session=0,
     )
     was_off = command.proof not in _MAY_STILL_BE_UP
     changed = record_session_kills(state, member.name, was_off=was_off)

@@ -116,6 +116,8 @@ class Replicated:
     """Only `SetTiebreaker` changes it, which `node.pair` relies on (format 4)."""
     excludes_format_4: bool = False
     """Set from format 5 on, to stop version 0.4.0."""
+    resets_by_default: bool = False
+    """The default of the property `self-reset`: the cluster began with format 5."""
 
     @property
     def awaits_confirmation(self) -> bool:

@@ -21,6 +21,11 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.certificates import days_text
 from clusterd.views.legacy_text import is_backup_request, old_operation
+from clusterd.views.self_reset import (
+    hosts_without_reset,
+    reset_obstacle,
+    unenforced_resources,
+)
 
 Advice: TypeAlias = tuple[str, str]
 """What is known, and the suggested step; that is empty if there is nothing to do."""
@@ -36,6 +41,10 @@ def checklist_advice(
 ) -> Iterator[tuple[str, Advice]]:
     """Yield the name and result of each check. It needs a full member's state."""
     yield "watchdog", _watchdog(state, protection)
+    if names := unenforced_resources(protection):
+        cause, hint = reset_obstacle(state, hosts_without_reset(state, names))
+        text = f"{abbreviate(names)} can run twice if a stop fails without quorum"
+        yield "self-reset", (f"{text}: {cause}", hint)
     yield "stops", _stops(state)
     yield "alerts", _alerts(state)
     yield "backup", _backup(state, now_wall)

@@ -68,6 +68,7 @@ from clusterd.views.protection import watchdog_problems
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
+from clusterd.views.self_reset import self_reset_problems
 from clusterd.views.stops import leftover_problems, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -133,6 +134,7 @@ def problems(
         state, {e["what"] for e in found if e["kind"] == "no-failover"}
     )
     found += watchdog_problems(state, protection)
+    found += self_reset_problems(state, protection)
     found += fencing_problems(state)
     found += [*balancer_problems(state), *disk_problems(state)]
     if local.is_last_known:  # The suggested commands need quorum.

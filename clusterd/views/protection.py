@@ -14,6 +14,7 @@ from clusterd.model.membership import Member, MemberState, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
+from clusterd.model.reset_rule import reset_rule
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
@@ -30,6 +31,7 @@ from clusterd.state.held_resources import (
     has_fence_device,
     held_resources,
     release_bound,
+    resets_itself,
     trusted_watchdog,
 )
 from clusterd.state.hosts import hosts_of
@@ -38,6 +40,7 @@ from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.views.problem_document import problem
+from clusterd.views.self_reset import hosts_without_reset, reset_obstacle
 
 _MECHANISMS = {
     Release.KERNEL: "the kernel removes the address if its node loses quorum",
@@ -214,6 +217,7 @@ class _View:
                 m.is_remote,
                 not m.watchdog,
                 m.watchdog,
+                resets_itself(state, m),
                 not m.has_filter,
             ),
         )
@@ -224,6 +228,7 @@ class _View:
             has_filter=member.has_filter,
             watchdog=watchdog if loss_policy.is_leased else 0.0,
             stop=stop_plan(state.configuration).get(name, StopStep()).within,
+            resets_itself=resets_itself(state, member),
         )
         return self._document(name, release, basis, bound, member)
 
@@ -260,7 +265,7 @@ class _View:
         member: Member,
     ) -> ProtectionDocument:
         timing = takeover_timing(self._state, member, self._timing)
-        return {
+        document: ProtectionDocument = {
             "resource": name,
             "node": None,
             "release": release.value,
@@ -272,6 +277,24 @@ class _View:
             "has_fencing": self._has_fencing,
             "advice": self._advice(release, basis, member),
         }
+        if release is Release.STOP and basis not in ("maintenance", "unleased"):
+            self._add_failed_stop(document, name)
+        return document
+
+    def _add_failed_stop(
+        self, document: ProtectionDocument, name: ResourceName
+    ) -> None:
+        """Say what follows a failed stop without quorum, on the weakest host."""
+        state = self._state
+        if not reset_rule(state.configuration, name, None):
+            document["failed_stop"] = "ignored"
+        elif hosts := hosts_without_reset(state, [name]):
+            document["failed_stop"] = "twice"
+            if document["basis"] != "pending":
+                advice = (*reset_obstacle(state, hosts), document["advice"])
+                document["advice"] = "; ".join(filter(None, advice))
+        else:
+            document["failed_stop"] = "reset"
 
     def _advice(self, release: Release, basis: ProtectionBasis, member: Member) -> str:
         if basis == "maintenance":
@@ -306,13 +329,8 @@ class _View:
                 )
             case Release.STOP if self._has_fencing:
                 return ""
-            case Release.STOP if member.watchdog:
-                return f"{_SHORTEN}, or add a fence device"
             case Release.STOP:
-                return (
-                    f"{_SHORTEN}; add a fence device or {_WATCHDOG} in case the stop"
-                    " fails"
-                )
+                return f"{_SHORTEN}, or add a fence device"
             case Release.FENCE if self._has_fencing:
                 return ""
             case Release.FENCE if is_unaccepted_watchdog(self._state, member):

@@ -9,6 +9,10 @@ from operator import itemgetter
 from clusterd.state.documents import ProtectionDocument
 
 _NAMES_MAX = 8
+_FAILED_STOP = {
+    "reset": "; if that stop fails, the node resets itself",
+    "twice": "; if that stop fails, it can run twice",
+}
 
 
 def may_run_twice(document: ProtectionDocument) -> bool:
@@ -23,8 +27,8 @@ def changed_protection(
     key = itemgetter(
         "resource", "release", "mechanism", "wait", "has_fencing", "advice"
     )
-    known = set(map(key, before))
-    return [each["resource"] for each in after if key(each) not in known]
+    known = {(key(each), each.get("failed_stop")) for each in before}
+    return [e["resource"] for e in after if (key(e), e.get("failed_stop")) not in known]
 
 
 def wait_text(document: ProtectionDocument) -> str:
@@ -49,6 +53,7 @@ def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, st
         )
         if each["waits_for"]:
             text += f", because of {each['waits_for']}"
+        text += _FAILED_STOP.get(each.get("failed_stop", ""), "")
         groups.setdefault((text, each["advice"]), {})[each["resource"]] = None
     for (text, advice), resources in groups.items():
         names = list(resources)

@@ -110,7 +110,9 @@ class System:
         return self._unshare.poll() is not None
 
     def start(self) -> None:
-        """Execute systemd."""
+        """Execute systemd. Raises LabError if reboot(2) there would reach us."""
+        if Path(f"/proc/{self.pid}/ns/pid").samefile("/proc/self/ns/pid"):
+            raise LabError("the host has no PID namespace of its own")
         assert self._unshare.stdin is not None
         self._unshare.stdin.write("\n")
         self._unshare.stdin.flush()
@@ -202,7 +204,7 @@ class Rack:
 
 
 class Host(Machine):
-    """A machine that boots again after a reboot or a watchdog reset.
+    """A machine that boots again after a reboot, a self-reset or a watchdog reset.
 
     `pid` is its systemd as seen from outside, None without power. `resets` has the
     cause of every boot but those of `power_on`. Its disk is an overlay of `root`.
@@ -221,6 +223,7 @@ class Host(Machine):
         self._cgroup = rack.cgroup / self.name
         self._pid_file = rack.shared / "hosts" / self.name
         self._is_cut_off = False
+        self._is_unplugged = False
         self._lock = threading.RLock()
         self._closed = threading.Event()
         self._system: System | None = None
@@ -242,6 +245,7 @@ class Host(Machine):
                 self._supervisor = threading.Thread(target=self._supervise, daemon=True)
                 self._supervisor.start()
             if self._system is None:
+                self._is_unplugged = False
                 self._boot()
 
     def power_off(self) -> None:
@@ -273,11 +277,13 @@ class Host(Machine):
             self._set_port("master", "br0")
 
     def pull_cable(self) -> None:
-        """Take the link down, until the next boot."""
+        """Take the link down, also after a reset, but not after `power_on`."""
+        self._is_unplugged = True
         self._set_port("down")
 
     def plug_cable(self) -> None:
         """End `pull_cable`."""
+        self._is_unplugged = False
         self._set_port("up")
 
     def _set_port(self, *words: str) -> None:
@@ -337,7 +343,8 @@ class Host(Machine):
 
     def _plug_in(self) -> None:
         peer = ("peer", "name", "eth0", "address", self.mac, "netns", self.pid)
-        self._link("add", self.port, "up", "type", "veth", *peer)
+        state = "down" if self._is_unplugged else "up"
+        self._link("add", self.port, state, "type", "veth", *peer)
         if not self._is_cut_off:
             self._link("set", self.port, "master", "br0")
         script = (

@@ -215,6 +215,12 @@ def test_upgrade_ends_finalized_with_the_new_build_in_every_process(site):
     assert set(limits) == {"infinity\n"}
 
 
+def test_upgrade_applies_the_option_for_the_self_reset(site):
+    script = "cat /proc/$(systemctl show -P MainPID clusterd)/cmdline"
+
+    assert all("--self-reset" in each for each in on_all(site.members, script))
+
+
 def test_package_contains_the_alert_rules(site):
     rules = "/usr/share/clusterd/prometheus/clusterd.rules.yaml"
 

@@ -35,6 +35,7 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
         ("guard-leaves-addresses", {"at-most-one"}),
         pytest.param("overlooks-deaths", {"status-is-true"}, marks=pytest.mark.long),
         ("guard-forgets-starving", {"at-most-one"}),
+        ("guard-never-resets", {"at-most-one"}),
         ("sends-all-resources", {"view-is-private"}),
         pytest.param("admits-without-log", {"no-log-no-lease"}, marks=pytest.mark.long),
         ("probes-with-new-parameters", {"keeps-its-parameters"}),

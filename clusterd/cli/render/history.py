@@ -28,7 +28,14 @@ from clusterd.views.legacy_text import entry_operation, entry_subjects
 _LISTED_MAX = 4
 """Decisions and failures listed per incident; `history show` prints all."""
 
-_FAILURE_KINDS = ("failed", "notification-failed", "node-lost", "thawed", "isolated")
+_FAILURE_KINDS = (
+    "failed",
+    "notification-failed",
+    "node-lost",
+    "thawed",
+    "isolated",
+    "self-reset",
+)
 _SUCCESS_KINDS = ("started", "promoted", "reloaded", "node-online", "joined")
 
 

@@ -16,6 +16,7 @@ from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
 from clusterd.daemon.engine.lease_relay import LeaseRelay
 from clusterd.daemon.engine.member_addresses import MemberAddresses
+from clusterd.daemon.engine.reset_reason import record_reset
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.engine.secret_keeper import SecretKeeper
 from clusterd.daemon.identity import NodeIdentity
@@ -31,9 +32,10 @@ from clusterd.host.guard_client import GuardClient
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.host.secret_store import SecretStore
+from clusterd.host.self_reset import read_reset_reason, set_reset_permit
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.watchdog import is_virtual_machine
-from clusterd.model.membership import Member, WatchdogCaveat
+from clusterd.model.membership import Member, ResetAbility, WatchdogCaveat
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
@@ -43,6 +45,7 @@ from clusterd.node.inputs import (
     ClientRequest,
     GuardAttached,
     GuardFrozen,
+    GuardOverdue,
     GuardReleased,
     GuardStalled,
     Input,
@@ -101,6 +104,7 @@ class BaseEngine(ABC, Generic[M_co]):
         self._runner = RunnerClient(runner_settings, self._on_runner, log)
         self._guard_answered = asyncio.Event()
         self._wants_watchdog = paths.watchdog is not None
+        self._reset_report: asyncio.Task[None] | None = None
         self._guard = GuardClient(
             paths.guard,
             on_attached=self._on_guard,
@@ -110,6 +114,7 @@ class BaseEngine(ABC, Generic[M_co]):
             stall_timeout=timing.lease,
             arguments=guard_arguments(paths, timing),
             logged_watchdog=self._logged_watchdog,
+            on_overdue=lambda session: self._feed(GuardOverdue(session=session)),
             on_frozen=lambda session, is_frozen: self._feed(
                 GuardFrozen(session=session, is_frozen=is_frozen)
             ),
@@ -189,6 +194,8 @@ class BaseEngine(ABC, Generic[M_co]):
         self.runtime.stop()
         self._lease.stop()
         self.helpers.cancel()
+        if self._reset_report is not None:
+            self._reset_report.cancel()
         self.files.stop()
         self.secrets.stop()
         self.member_addresses.close()
@@ -201,11 +208,24 @@ class BaseEngine(ABC, Generic[M_co]):
         Heartbeats begin when the runner answers. A node that is admitted before they
         report the guard's packet filter fails over more slowly for its whole session.
         """
+        paths = self._paths
+        set_reset_permit(paths.guard, paths.reset_reason if paths.self_reset else None)
+        self._report_reset()
         self._guard.start()
         if not self._paths.runner.exists():  # Otherwise a lease may be running out.
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._guard_answered.wait(), GUARD_START_WAIT)
         self._runner.start()
+
+    def _report_reset(self) -> None:
+        file = self._paths.reset_reason
+        if (reason := read_reset_reason(file)) is not None:
+            names = ", ".join(reason.resources)
+            text = f"this machine has reset itself because {names} did not stop in time"
+            self._log(Note(name="self-reset", level=Level.ERROR, text=text))
+            self._reset_report = asyncio.create_task(
+                record_reset(self.identity.name, reason, file, self.state, self.propose)
+            )
 
     async def _close_helpers(self) -> None:
         await self._runner.close()
@@ -353,6 +373,7 @@ class BaseEngine(ABC, Generic[M_co]):
             lease.asked,
             lease.stops,
             freeze_until=lease.freeze_until,
+            waiver=lease.waiver,
         )
 
     def _on_removed(self, reporter: NodeName) -> None:
@@ -383,9 +404,17 @@ class BaseEngine(ABC, Generic[M_co]):
             watchdog=watchdog,
             watchdog_caveat=caveat,
             can_freeze=self._guard.can_freeze,
+            reset_ability=self._reset_ability(),
         )
         self.runtime.feed(guard)
         self._guard_answered.set()
+
+    def _reset_ability(self) -> ResetAbility:
+        if not self._paths.self_reset:
+            return ResetAbility.NO_OPTION
+        if (can_reset := self._guard.can_reset) is None:
+            return ResetAbility.OLD_GUARD
+        return ResetAbility.READY if can_reset else ResetAbility.NO_CAPABILITY
 
     def _on_released(self, at: float, session: int, asked: float) -> None:
         self.runtime.feed(GuardReleased(at=at, session=session, asked=asked))

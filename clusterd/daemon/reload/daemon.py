@@ -15,6 +15,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
 
+from clusterd.daemon.options import SELF_RESET_OPTION
 from clusterd.daemon.reload.successor import ReloadError, Successor, start_successor
 from clusterd.daemon.systemd import notify
 from clusterd.host.files import write_atomically
@@ -112,14 +113,24 @@ class Reloader:
         return None
 
     async def _prepare_successor(self) -> None:
-        command = own_command()
         try:
-            successor = await start_successor(command, self._get_socket_fd())
+            successor = await self._start_successor()
         except ReloadError as error:
             self._fail(error)
         else:
             self._ready = successor, socket.socket(fileno=os.dup(self._get_socket_fd()))
             self._on_ready()
+
+    async def _start_successor(self) -> Successor:
+        """Start it with our command line, less the option that 0.4.0 does not know."""
+        command = own_command()
+        try:
+            return await start_successor(command, self._get_socket_fd())
+        except ReloadError as error:
+            if not str(error).endswith(f"unrecognized arguments: {SELF_RESET_OPTION}"):
+                raise
+        older = [each for each in command if each != SELF_RESET_OPTION]
+        return await start_successor(older, self._get_socket_fd())
 
     def _fail(self, error: ReloadError) -> None:
         text = f"daemon reload failed: {error}; the old daemon keeps running"

@@ -34,6 +34,8 @@ def named_nodes(command: commands.Command) -> Iterable[NodeName] | None:
             | commands.Clear()
             | commands.Release()
             | commands.Forget()
+            | commands.ReportResetAbility()
+            | commands.ReportStops()
             | commands.AddMember()
             | commands.RemoveMember()
         ):

@@ -36,6 +36,7 @@ from clusterd.node.inputs import (
     FilesWritten,
     GuardAttached,
     GuardFrozen,
+    GuardOverdue,
     GuardReleased,
     GuardStalled,
     Input,
@@ -182,7 +183,13 @@ class RemoteMachine:
                 return []
             case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
                 return self._host.on_runner(event)
-            case GuardAttached() | GuardStalled() | GuardReleased() | GuardFrozen():
+            case (
+                GuardAttached()
+                | GuardStalled()
+                | GuardReleased()
+                | GuardFrozen()
+                | GuardOverdue()
+            ):
                 self._host.on_guard(event)
                 return self._renew_lease()
             case FilesWritten() | SecretsInstalled():
@@ -290,6 +297,8 @@ class RemoteMachine:
         links = self._links
         reported = (links.forfeited, links.released)
         effects = self._host.renew_lease(links.voters)
+        for report in self._host.take_reports():
+            self._outbox.add_command(report, None, self._now)
         if (links.forfeited, links.released) != reported:
             links.renew_soon(self._now)  # A failover may be waiting for this.
         if self._host.has_unblocked_operations:

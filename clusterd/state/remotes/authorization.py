@@ -7,7 +7,11 @@ the author set, the text bounded, and no field that the sender could choose free
 import math
 
 from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
-from clusterd.model.format_changes import OBSERVED_STOPS_FORMAT, RECORDED_KILLS_FORMAT
+from clusterd.model.format_changes import (
+    OBSERVED_STOPS_FORMAT,
+    RECORDED_KILLS_FORMAT,
+    SELF_RESET_FORMAT,
+)
 from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, history_name
 from clusterd.model.remote_placement import attribute_refusal
@@ -25,6 +29,9 @@ from clusterd.state.command import (
     Command,
     Record,
     RemoveMember,
+    ReportReset,
+    ReportResetAbility,
+    ReportStops,
     SetAttributes,
     SetHold,
 )
@@ -51,6 +58,7 @@ def authorize(
     The reply is `Accepted` if there is nothing to commit. `wall` is the receiver's
     Unix time.
     """
+    knows_resets = state.format >= SELF_RESET_FORMAT
     match command:
         case Record(results=results):
             return _authorize_results(state, member, results)
@@ -64,6 +72,14 @@ def authorize(
             if state.fencing_of(member.name) is not None:
                 return not_safe(f"{member.name} cannot leave while it is being fenced")
             return RemoveMember(node=member.name, author=_author(member), wall=wall)
+        case ReportResetAbility(node=member.name) | ReportStops(node=member.name) if (
+            knows_resets
+        ):
+            return command
+        case ReportReset(node=member.name, resources=names) if knows_resets:
+            names = tuple(_printable(each, NAME_MAX) for each in names[:RESULTS_MAX])
+            at = _bounded_time(command.wall)
+            return ReportReset(node=member.name, resources=names, wall=at)
         case _:
             return _forbidden(member, "change the cluster or another node")
 

@@ -44,6 +44,7 @@ def project(state: Replicated, node: NodeName, member_id: int) -> Replicated:
         term=state.term,
         cluster=state.cluster,
         format=state.format,
+        resets_by_default=state.resets_by_default,
         destroyed_by=state.destroyed_by,
         members=visible_voters(state.members),
     )

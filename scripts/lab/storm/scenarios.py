@@ -45,9 +45,13 @@ def _overrun_stop(runner: RoundRunner, plan: Plan) -> None:
     host.path(_STALLED).unlink(missing_ok=True)
     host.path(_STALL).touch()
     if plan.injections:
+        boots = len(host.resets)
         heal = runner.inject(*plan.injections)
         _await(runner, "during the isolation", lambda: _outages(runner, plan.node))
-        _end_stall(runner, plan.node)
+        if len(host.resets) == boots:
+            _end_stall(runner, plan.node)
+        else:
+            runner.log(f"{plan.node} has reset itself")
         heal()
     else:
         _move_stalled(runner, plan)

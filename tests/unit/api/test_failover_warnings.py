@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.membership import TWO_NODES
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT_2, FORMAT_4
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
@@ -57,11 +57,14 @@ def test_role_without_a_monitor_is_warned_of(tmp_path):
     assert "role: unpromoted" not in applied.stderr
 
 
-def test_trust_vm_watchdog_is_refused_before_finalize(tmp_path):
+@pytest.mark.parametrize(
+    ("key", "number"), [("trust-vm-watchdog", FORMAT_2), ("self-reset", FORMAT_4)]
+)
+def test_new_property_is_refused_before_finalize(tmp_path, key, number):
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
-    backend.replicated = replace(backend.replicated, format=FORMAT_2)
+    backend.replicated = replace(backend.replicated, format=number)
 
-    (refused,) = run(backend, tmp_path, properties("trust-vm-watchdog: false"))
+    (refused,) = run(backend, tmp_path, properties(f"{key}: false"))
 
     assert refused.code != 0
     assert "cluster upgrade finalize" in refused.stderr

@@ -42,6 +42,9 @@ class FakeKernel:
     teardown: Mapping[str, object] | None = None
     frozen: set[str] = field(default_factory=set)
     can_freeze: bool = True
+    forcible: set[str] = field(default_factory=set)
+    can_reset: bool = True
+    resets: list[tuple[float, list[str]]] = field(default_factory=list)
 
     def clock(self) -> float:
         """Return the simulated time."""
@@ -136,6 +139,14 @@ class FakeKernel:
 
     def is_tearing_down(self):
         return self.teardown is not None
+
+    def ends_by_force(self, instance):
+        return instance in self.forcible
+
+    def reset(self, resources):
+        if not self.can_reset:
+            raise OSError(1, "Operation not permitted")
+        self.resets.append((self.now, resources))
 
     def end_teardown(self, failed=()):
         for name in self.teardown.keys() - failed:

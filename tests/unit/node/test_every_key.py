@@ -425,6 +425,9 @@ ELSEWHERE = {
     "unit/node/test_virtual_watchdog.py::test_failover_relies": """
         properties.trust-vm-watchdog
     """,
+    "unit/node/test_self_reset.py::test_guard_gets_a_reset_rule": """
+        properties.self-reset
+    """,
     "unit/config/test_location_checks.py::test_unset_attribute": "location.check",
     "unit/node/test_tiebreaker.py::test_configured_agent": """
         properties.tiebreaker properties.tiebreaker-agent

@@ -32,7 +32,8 @@ SAVED = {
 NOT_SAVED = {
     Replicated: "index coordinator term next_raft_id tokens history fencings done named"
     " destroyed_by timing restored user_tokens excludes_format_2 is_upgraded secrets"
-    " unloaded_secrets excludes_format_3 takeovers tiebreaker excludes_format_4",
+    " unloaded_secrets excludes_format_3 takeovers tiebreaker excludes_format_4"
+    " resets_by_default",
     Status: "history fail_counts moves rollouts removed promotions killed rejoins"
     " preferred notifications",
     BalancerState: "revision version instances addresses writers reports removed"

@@ -28,6 +28,9 @@ from clusterd.state.command import (
     Command,
     Record,
     RemoveMember,
+    ReportReset,
+    ReportResetAbility,
+    ReportStops,
     SetAttributes,
     SetHold,
     SetTiming,
@@ -256,7 +259,7 @@ def test_no_command_type_lets_a_remote_change_anything_foreign() -> None:
     assert site.state(N1) == before
 
 
-def test_five_command_types_are_allowed_when_they_name_the_sender() -> None:
+def test_few_command_types_are_allowed_when_they_name_the_sender() -> None:
     state = Site().state(N1)
     member = replace(state.remotes[0], name=NodeName(example(str)))
     state = replace(state, members=(*state.full_members, member))
@@ -268,4 +271,13 @@ def test_five_command_types_are_allowed_when_they_name_the_sender() -> None:
         if not isinstance(authorize(state, member, _command(kind, turn), 0.0), Refused)
     }
 
-    assert allowed == {Record, SetAttributes, SetHold, ClearHold, RemoveMember}
+    assert allowed == {
+        Record,
+        SetAttributes,
+        SetHold,
+        ClearHold,
+        RemoveMember,
+        ReportReset,
+        ReportResetAbility,
+        ReportStops,
+    }

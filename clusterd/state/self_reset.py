@@ -54,4 +54,4 @@ def report_reset(state: Replicated, command: ReportReset) -> tuple[Replicated, R
     )
     if any((e.at_wall, e.text) == (event.at_wall, event.text) for e in state.history):
         return state, Accepted(index=state.index)
-    return accept(state, event)
+    return accept(state, replace(event, subjects=command.resources))

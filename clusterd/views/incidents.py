@@ -110,7 +110,7 @@ def _find_incident(
         or entry["at_wall"] - entry["duration"] - latest.ends > INCIDENT_GAP
     ):
         return None
-    if entry["kind"] == "joined":
+    if entry["kind"] in ("joined", "self-reset"):
         return None
     if entry["kind"] == "node-online":
         return _arrival_incident(entry, found, latest)

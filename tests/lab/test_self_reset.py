@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.forming import form_on_rack
+from scripts.lab.rack import NETWORK
 from scripts.lab.waiting import wait_until
 from tests.lab.debian import can_install_packages, clusterd_package
 from tests.lab.howto.debian_cluster import debian_hosts, use_package
@@ -28,13 +29,16 @@ FILES = {
     AGENT: """\
 #!/bin/sh
 case $1 in
-start) touch /run/announced ;;
+start)
+    touch /run/announced
+    [ -z "$OCF_RESKEY_ip" ] || ip address add "$OCF_RESKEY_ip/24" dev eth0 ;;
 stop)
     echo stop >>/lab/stops
     while [ -e /run/stop-hangs ]; do sleep 1; done
-    [ ! -e /run/stop-fails ] && rm -f /run/announced && sleep 0.2 ;;
+    [ ! -e /run/stop-fails ] && rm -f /run/announced ;;
 monitor) [ -e /run/announced ] || exit 7 ;;
-meta-data) echo '<resource-agent name="Announce"><parameters/><actions>
+meta-data) echo '<resource-agent name="Announce"><parameters>
+    <parameter name="ip"><content type="string"/></parameter></parameters><actions>
     <action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
     <action name="monitor" timeout="20s" interval="10s"/></actions></resource-agent>' ;;
 esac
@@ -64,8 +68,9 @@ class Site:
         if self.lines("work"):
             shell(self.holder, "rm -f /run/stop-*")
             self.await_holder()
+            self._apply({"resources": {}}, "--no-wait")
             shell(self.first, "clusterctl cleanup --yes --no-wait")
-            self._apply({"resources": {}})
+            self.wait("the removal", self._is_removed)
         self.holder.resets.clear()
         for name in ("work", "stops"):
             (self.rack.shared / name).write_text("")
@@ -81,9 +86,17 @@ class Site:
         self.wait("the start", lambda: self.workers() == [self.holder.name])
         return " ".join(output.split())
 
-    def _apply(self, configuration):
+    def _apply(self, configuration, wait="--wait"):
         (self.rack.shared / "site.yaml").write_text(json.dumps(configuration))
-        return shell(self.first, "clusterctl config apply /lab/site.yaml --yes --wait")
+        return shell(
+            self.first, f"clusterctl config apply /lab/site.yaml --yes {wait} 2>&1"
+        )
+
+    def _is_removed(self):
+        flags = (each.path("/run/announced") for each in self.rack.hosts)
+        if any(each.exists() for each in flags):
+            return False
+        return "announce" not in shell(self.first, "clusterctl status || true")
 
     def lines(self, name):
         file = self.rack.shared / name
@@ -211,6 +224,18 @@ class TestThreeVoters:
         assert site.holder.resets == []
         shell(site.holder, "rm /run/stop-hangs /run/announced")
         site.holder.reconnect()
+
+    @pytest.mark.long
+    def test_owned_address_is_removed_without_a_reset(self, site):
+        address = f"{NETWORK}.70"
+        site.deploy({**OWN_AGENT, "params": {"ip": address}})
+        shell(site.holder, "touch /run/stop-fails")
+
+        site.holder.cut_off()
+
+        site.wait("the failover", lambda: len(site.workers()) > 50)
+        assert address not in site.holder.run("ip", "address")
+        assert site.holder.resets == []
 
 
 @pytest.mark.long

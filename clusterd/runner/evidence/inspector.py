@@ -22,6 +22,7 @@ from functools import partial
 from pathlib import Path
 
 from clusterd.host.cgroups import cgroup_members
+from clusterd.host.footprints import ADDRESS
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.unit_files import uses_systemctl
@@ -100,6 +101,8 @@ class _Inspection:
     agent_group: int = 0
     settle_until: float = 0.0
     changes: list[Change] | None = None
+    is_forcible: bool = False
+    """It has found only processes that the guard kills, and owned addresses."""
 
     @property
     def is_start(self) -> bool:
@@ -222,7 +225,9 @@ class Inspector:
         with suppress(OSError):  # `_classify` has reported that as the evidence.
             if inspection.is_start:
                 added = [e.added for e in _attributed_changes(inspection) if e.added]
-        self._leftovers.record(inspection.request, release, added)
+        self._leftovers.record(
+            inspection.request, release, added, is_forcible=inspection.is_forcible
+        )
 
     def _recheck(self, inspection: _Inspection) -> Evidence | None:
         """Return the evidence of the processes alone, as `_classify` does."""
@@ -250,6 +255,11 @@ class Inspector:
             return change
         if not pids and (named := storage.named_storage(claimed_names(request))):
             return Evidence(FENCE, named)
+        is_killable = by_processes is None or by_processes.release == PROCESS
+        inspection.is_forcible = is_killable and all(
+            each.added and each.added.kind == ADDRESS and each.added.is_owned
+            for each in _attributed_changes(inspection)
+        )
         return (
             change
             or by_processes

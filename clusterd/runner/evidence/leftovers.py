@@ -100,15 +100,29 @@ class LeftoverCheck:
                 self._saved_settings[request.instance] = settings
 
     def record(
-        self, request: Run, found: str, objects: Iterable[HostObject] | None
+        self,
+        request: Run,
+        found: str,
+        objects: Iterable[HostObject] | None,
+        *,
+        is_forcible: bool,
     ) -> None:
-        """Save the class that was found, and what a start added; None: no start."""
+        """Save the class that was found, and what a start added; None: no start.
+
+        `is_forcible`: this inspection has found nothing that a kill pass leaves.
+        """
         try:
             footprint = replace(self._footprint(request), found=found)
             if objects is not None:
+                added = tuple(objects)
                 footprint = replace(
-                    footprint, objects=tuple(objects), has_failed_stop=False
+                    footprint,
+                    objects=added,
+                    has_failed_stop=False,
+                    ends_by_force=is_forcible and bool(added),
                 )
+            elif not is_forcible:
+                footprint = replace(footprint, ends_by_force=False)
             self._footprints.write(request.instance, footprint)
         except OSError as error:
             self._warn(f"cannot record what `{request.instance}` has added: {error}")

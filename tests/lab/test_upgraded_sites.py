@@ -52,12 +52,14 @@ def test_postgresql_keeps_its_sessions_and_then_rejoins_a_primary(package, tmp_p
 
         upgrade(site.hosts.rack, package)
         shell(primary, FINALIZE)
-        shell(primary, f"clusterctl config apply {EXAMPLE} --yes --wait")
 
         site.await_whole()
         print(f"upgrade: {(result := site.result())}")  # noqa: T201
         assert (site.primary(), processes(), result.lost) == (primary, before, 0)
 
+        # The example's `bindir` restarts the servers.
+        shell(primary, f"clusterctl config apply {EXAMPLE} --yes --wait")
+        site.await_whole()
         faults.power_cut(site)
 
         site.await_whole()

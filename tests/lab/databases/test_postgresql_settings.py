@@ -22,7 +22,6 @@ pytestmark = [
 ]
 
 RESTART = "clusterctl resource restart db --rolling --yes --wait"
-POSTMASTER = "head -n 1 ~postgres/15/main/postmaster.pid"
 PAUSED = (
     "cannot fail over: replay is paused because max_connections is 100, below the"
     " primary's 200"
@@ -140,10 +139,11 @@ def test_earlier_setup_is_corrected_while_it_runs_and_then_changes_a_limit(tmp_p
     del earlier["resources"]["replication"], earlier["clones"]["replication-checks"]
     kind = replace(KINDS["pgsqlms"], configuration=earlier)
     with running_site(tmp_path, kind, Clusterd()) as site:
-        primary, before = site.primary(), site.hosts.on_all(POSTMASTER)
+        primary = site.primary()
 
         shell(primary, f"clusterctl config apply {EXAMPLE} --yes --wait")
-        assert (site.primary(), site.hosts.on_all(POSTMASTER)) == (primary, before)
+        site.await_whole()
+        assert site.primary() is primary
 
         raise_limit_except_on(site, *site.others(primary))
         set_max_connections(200, *site.others(primary))

@@ -213,7 +213,10 @@ class _HistoryWriter:
         changes = [each for each in history.pending if each.operation not in _READ_ONLY]
         if changes and not _may_have_started(history, changes):
             yield self._assumed_start(history, changes[0])
+        has_left = history.last is not None and history.last.operation == "migrate_to"
         for number, dispatched in enumerate(changes):
+            if has_left and dispatched.operation == "stop":
+                continue  # The resource would count as active twice (HIS-117).
             result = _synthetic_result(
                 history, dispatched, ExitCode(dispatched.expected)
             )

@@ -47,9 +47,12 @@ def test_snapshot_encodes_to_the_same_bytes(release, tmp_path):
 
 @each_release
 def test_replaying_the_log_gives_the_state_of_a_released_replica(release, tmp_path):
-    for state in snapshots(stored_entries(release, tmp_path)):
-        assert snapshot_violations(release, state) == []
+    """`test_log_format` compares the earlier states with those of the released code."""
+    entries = stored_entries(release, tmp_path)
 
+    (state,) = snapshots(entries, step=len(entries))
+
+    assert snapshot_violations(release, state) == []
     assert without_prose(state) == without_prose(stored_snapshot(release, tmp_path))
 
 

@@ -1,26 +1,32 @@
 """Prepare this checkout to run, using only the standard library.
 
-`python scripts/prepare.py run|dev|all` creates the virtual environment `.venv`,
-installs this project into it, and installs the Debian packages that the lab needs.
-`dev` adds the test tools and services; `all` also adds a browser, Octavia and its
-clients, for the lab tier. Steps that are already done are skipped.
+`python scripts/prepare.py LEVEL` creates the virtual environment `.venv`, installs the
+locked libraries and this project into it, and installs Debian packages. Each level
+includes those before it, and steps that are already done are skipped.
+
+  run   the demo
+  test  plain `scripts/test`
+  dev   the static checks, the manual, and the fast, sim and smoke tiers
+  all   the other tiers: servers, a browser, and Octavia with its clients
 """
 
 import contextlib
 import fcntl
+import functools
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NoReturn
 
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
-STAMP = VENV / "prepared"
+LEVELS = ("run", "test", "dev", "all")
 
 PROGRAMS = {
     "haproxy": "haproxy",
@@ -55,16 +61,17 @@ SERVICES = {
     "/usr/sbin/sanlock": "sanlock",
     "/usr/bin/openssl": "openssl",
     "/usr/bin/git": "git",
+    "/usr/bin/chromium": "chromium",
     "/usr/bin/promtool": "prometheus",
     "/usr/sbin/bird": "bird2",
     "/usr/share/doc/python3-venv": "python3-venv",  # For scripts/deb.
 }
-"""Services and tools that tests use, and their Debian packages.
+"""Services and tools of the level `all`, and their Debian packages.
 
 Not Pacemaker or Corosync: tests install those only inside their own hosts.
 """
-BROWSER = {"/usr/bin/chromium": "chromium"}
-OPENSTACK = "python-openstackclient python-octaviaclient openstacksdk octavia pymysql"
+BOOT_UNITS = re.compile(r"systemd-.*|getty@.*|dbus(\..*)?|.*\.target")
+"""The init system's own units, which stay as their packages have set them."""
 SERVICE_POLICY = Path("/usr/sbin/policy-rc.d")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 SOURCES = ("clusterd", "resource_agents", "packaging/systemd", "examples", "docs/man")
@@ -72,16 +79,14 @@ QUIET_PIP = {"PIP_ROOT_USER_ACTION": "ignore", "PIP_DISABLE_PIP_VERSION_CHECK": 
 
 
 def main() -> None:
-    """Prepare for `run`, `dev` or `all`."""
-    if sys.argv[1:] not in (["run"], ["dev"], ["all"]):
-        _fail("usage: scripts/prepare run|dev|all", status=64)
-    extras = "" if sys.argv[1] == "run" else "[dev]"
-    is_complete = sys.argv[1] == "all"
+    """Prepare for the level that the argument names."""
+    if len(sys.argv) != 2 or (level := sys.argv[1]) not in LEVELS:
+        _fail(f"usage: scripts/prepare {'|'.join(LEVELS)}", status=64)
     directory = os.open(ROOT / "scripts", os.O_RDONLY)
     try:
         # Serialize concurrent runs, which share one environment.
         fcntl.flock(directory, fcntl.LOCK_EX)
-        if not extras:
+        if level == "run":
             _install_debian_packages({})
         elif _may_install() and shutil.which("git") is None:
             _install_debian_packages({"/usr/bin/git": "git"})  # For setup.py.
@@ -89,14 +94,14 @@ def main() -> None:
         # APT and each pip use one core, and write to different directories.
         with ThreadPoolExecutor() as pool:
             steps = []
-            if extras and _may_install():  # Otherwise their tests are skipped.
-                files = SERVICES | BROWSER if is_complete else SERVICES
+            if _may_install():  # Otherwise their tests are skipped.
+                files = SERVICES if level == "all" else {}
                 steps.append(pool.submit(_install_debian_packages, files))
-            if is_complete:
+            if level == "all":
                 steps.append(pool.submit(_install_openstack))
-            _install(extras)
-            if is_complete:
-                _install_playwright()
+            for name in LEVELS[: LEVELS.index(level) + 1]:
+                _install_locked(VENV, name)
+            _install_project()
             for each in steps:
                 each.result()
     finally:
@@ -106,13 +111,9 @@ def main() -> None:
 def _install_openstack() -> None:
     """Install Octavia and its clients, apart from clusterd's dependencies."""
     own = VENV / "openstack"
-    if (stamp := own / "prepared").exists() and stamp.read_text() == OPENSTACK:
-        return
-    _log("installing Octavia and its clients into .venv/openstack")
-    _call([sys.executable, "-m", "venv", str(own)])
-    pip = [str(own / "bin/python"), "-m", "pip", "install", "-qq"]
-    _call([*pip, *OPENSTACK.split()], QUIET_PIP)
-    stamp.write_text(OPENSTACK)
+    if not (own / "bin/pip").exists():
+        _call([sys.executable, "-m", "venv", str(own)])
+    _install_locked(own, "openstack")
 
 
 def _install_debian_packages(files: dict[str, str]) -> None:
@@ -133,21 +134,27 @@ def _install_debian_packages(files: dict[str, str]) -> None:
             f"and apt-get)\nhint: sudo apt-get install {words}"
         )
     _log(f"installing Debian packages: {words}")
-    _apt("update")
-    _apt("install", "--yes", "--no-install-recommends", *missing)
-    if "sanlock" in missing:
-        # The package enables wdmd, which would open the watchdog at the next boot.
-        _call(["systemctl", "--root=/", "--quiet", "disable", "wdmd", "sanlock"])
+    _apt_install(*missing)
 
 
 def _may_install() -> bool:
     return os.geteuid() == 0 and shutil.which("apt-get") is not None
 
 
+def _apt_install(*packages: str) -> None:
+    _apt_update()
+    with _services_held(), new_services_disabled(Path("/")):
+        _apt("install", "--yes", "--no-install-recommends", *packages)
+
+
+@functools.cache
+def _apt_update() -> None:
+    _apt("update")
+
+
 def _apt(*words: str) -> None:
     options = ("--quiet", "--quiet", "-o", "DPkg::Lock::Timeout=300")
-    with _services_held():
-        _call(["apt-get", *options, *words], {"DEBIAN_FRONTEND": "noninteractive"})
+    _call(["apt-get", *options, *words], {"DEBIAN_FRONTEND": "noninteractive"})
 
 
 @contextlib.contextmanager
@@ -165,12 +172,33 @@ def _services_held() -> Iterator[None]:
         SERVICE_POLICY.unlink()
 
 
-def _install_playwright() -> None:
-    python = str(VENV / "bin/python")
-    if not _succeeds(python, "-c", "import axe_playwright_python"):
-        _log("installing Playwright into .venv")
-        packages = ("playwright", "axe-playwright-python")
-        _call([python, "-m", "pip", "install", "-qq", *packages], QUIET_PIP)
+@contextlib.contextmanager
+def new_services_disabled(root: Path) -> Iterator[None]:
+    """Disable the units and init scripts that appear below `root` during the block.
+
+    Debian enables each server that it installs, among them wdmd, which would open the
+    watchdog at the next boot. It does so on a machine without `systemctl` too.
+    """
+    before = _service_names(root)
+    try:
+        yield
+    finally:
+        added = {
+            e for e in _service_names(root) - before if not BOOT_UNITS.fullmatch(e)
+        }
+        for link in [*root.glob("etc/systemd/**/*"), *root.glob("etc/rc?.d/S*")]:
+            if not link.is_symlink() or link.readlink().name not in added:
+                continue
+            if link.parent.match("rc?.d"):  # As `update-rc.d NAME disable` does.
+                link.rename(link.with_name(f"K{link.name[1:]}"))
+            else:
+                link.unlink()
+
+
+def _service_names(root: Path) -> set[str]:
+    """Return the file names of the packaged units and init scripts."""
+    patterns = ("lib/systemd/*/*", "usr/lib/systemd/*/*", "etc/init.d/*")
+    return {file.name for each in patterns for file in root.glob(each)}
 
 
 def _create_venv() -> None:
@@ -184,43 +212,61 @@ def _create_venv() -> None:
         if not _may_install():
             _fail(f"Python cannot create a venv\nhint: sudo apt-get install {package}")
         _log(f"installing the Debian package {package}")
-        _apt("update")
-        _apt("install", "--yes", "--no-install-recommends", package)
+        _apt_install(package)
     _call([sys.executable, "-m", "venv", str(VENV)])
 
 
-def _install(extras: str) -> None:
-    """Install what has changed: everything, only this project, or nothing."""
-    wanted = _digest([ROOT / "pyproject.toml"]), _digest(_sources())
-    old = STAMP.read_text().split() if STAMP.exists() else []
-    old_extras = "[dev]" if "dev" in old[2:] else ""
-    if old[:2] == list(wanted) and extras in ("", old_extras):
-        return
-    # A build would include stale files from an earlier one.
-    shutil.rmtree(ROOT / "build", ignore_errors=True)
-    STAMP.unlink(missing_ok=True)
-    pip = [str(VENV / "bin/python"), "-m", "pip", "install", "-qq"]
-    if old[:1] == [wanted[0]] and extras in ("", old_extras):
-        _log("reinstalling clusterd: its sources changed")
-        _call([*pip, "--no-deps", "--force-reinstall", str(ROOT)], QUIET_PIP)
-    else:
-        extras = extras or old_extras
-        words = "clusterd and the test tools" if extras else "clusterd"
-        _log(f"installing {words} into .venv (the first time takes a minute)")
-        _call([*pip, "--upgrade", "pip", "setuptools"], QUIET_PIP)
-        _call([*pip, f"{ROOT}{extras or '[web]'}"], QUIET_PIP)
-    shutil.rmtree(ROOT / "build", ignore_errors=True)
-    STAMP.write_text(" ".join([*wanted, "dev" if extras or old_extras else "run"]))
+def lock_file(name: str) -> Path:
+    """Return the pinned requirements that a level adds, or those of `openstack`."""
+    return ROOT / "requirements" / f"{name}.txt"
+
+
+def _install_locked(venv: Path, name: str) -> None:
+    file = lock_file(name)
+
+    def install() -> None:
+        _log(f"installing {file.relative_to(ROOT)} into {venv.relative_to(ROOT)}")
+        _pip_install(venv, "--require-hashes", "--requirement", str(file))
+
+    _run_if_changed(install, [file], venv / f"prepared-{name}")
+
+
+def _install_project() -> None:
+    def install() -> None:
+        _log("installing clusterd into .venv")
+        # A build would include stale files from an earlier one.
+        shutil.rmtree(ROOT / "build", ignore_errors=True)
+        _pip_install(VENV, "--no-build-isolation", "--force-reinstall", str(ROOT))
+        shutil.rmtree(ROOT / "build", ignore_errors=True)
+
+    _run_if_changed(install, _sources(), VENV / "prepared")
+
+
+def _run_if_changed(
+    step: Callable[[], None], inputs: Iterable[Path], stamp: Path
+) -> None:
+    """Run `step`, unless `stamp` shows that it has succeeded with the same inputs."""
+    digest = _digest(inputs)
+    if not stamp.exists() or stamp.read_text() != digest:
+        stamp.unlink(missing_ok=True)
+        step()
+        stamp.write_text(digest)
+
+
+def _pip_install(venv: Path, *words: str) -> None:
+    python = str(venv / "bin/python")
+    _call([python, "-m", "pip", "install", "-qq", "--no-deps", *words], QUIET_PIP)
 
 
 def _sources() -> Iterator[Path]:
+    yield ROOT / "pyproject.toml"
     for directory in SOURCES:
         for path in sorted((ROOT / directory).rglob("*")):
             if path.is_file() and "__pycache__" not in path.parts:
                 yield path
 
 
-def _digest(paths: Iterator[Path] | Sequence[Path]) -> str:
+def _digest(paths: Iterable[Path]) -> str:
     digest = hashlib.sha256()
     for path in paths:
         digest.update(f"{path.relative_to(ROOT)} {path.stat().st_mode}\n".encode())

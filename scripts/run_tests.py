@@ -3,9 +3,9 @@
 usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND]...
                     [--before=NAME=COMMAND]... [PYTEST ARGUMENTS]
 
-  (default)  the fast and smoke tiers
+  (default)  the quick set: most unit tests, and a cluster with a real failover
   --lab      the process, databases and lab tiers
-  --all      all of these, and the sim tier
+  --all      all tiers
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
   --stage    also run COMMAND in a lane, as the merge gate does with the storm
@@ -41,6 +41,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 TIERS = ("fast", "sim", "smoke", "process", "databases", "lab")
+QUICK_TIERS = ("fast", "smoke")
+"""The tiers of which the default run takes a part; see `QUICK` in tests/tiers.py."""
 SELECTION = "selection"
 COLLECT = "collect"
 PARALLEL = "parallel"
@@ -86,6 +88,7 @@ IDLE_PRIORITY = (
 )
 """Command prefix for a new session. With autogroups, the kernel divides CPU time
 between sessions first; see sched(7)."""
+PROGRESS_SECONDS = 15.0
 _NOT_RUN_LISTED = 10
 
 
@@ -136,6 +139,15 @@ class Stage:
     def tests(self, outcome: str) -> dict[str, str]:
         """Return the tests with this outcome, each with its reason."""
         return {t: e.reason for t, e in self.results.items() if e.outcome == outcome}
+
+    def progress(self) -> str:
+        """Say how far the running stage is."""
+        if not self.expected:
+            return f"{self.name} for {time.monotonic() - self.began:.0f} s"
+        self.load_results()
+        total, failed = len(self.results), len(self.tests("failed"))
+        text = f"{self.name} {total - len(self.tests('not run'))}/{total}"
+        return f"{text} ({failed} failed)" if failed else text
 
     def begin(self) -> None:
         """Record the start, and how many tests an earlier run has finished."""
@@ -189,8 +201,13 @@ class Scheduler:
 
     def wait_for(self, stages: Sequence[Stage], leaving: int = 0) -> None:
         """Wait until at most `leaving` of these stages run in the background."""
+        reported = time.monotonic()
         while sum(each in stages for each in self._background.values()) > leaving:
             time.sleep(0.1)
+            if time.monotonic() - reported >= PROGRESS_SECONDS:
+                reported = time.monotonic()
+                running = (each.progress() for each in self._background.values())
+                _print(f"running: {', '.join(running)}")
             for process in [e for e in self._background if e.poll() is not None]:
                 stage = self._background.pop(process)
                 stage.end(process.returncode)
@@ -272,6 +289,8 @@ def _run(
 
     file = scratch / "inventory.json"
     forwarded += [f"--inventory={file}", *(f"--tier={each}" for each in tiers)]
+    if tiers == QUICK_TIERS:
+        forwarded.append("--quick")
     collect = _pytest_stage(COLLECT, forwarded, scratch, files)
     scheduler.run_in_turn([collect])
     inventory = json.loads(file.read_text()) if file.exists() else {}
@@ -360,7 +379,7 @@ def _tiers(arguments: Sequence[str]) -> Sequence[str]:
         return ("process", "databases", "lab")
     if "--all" in arguments or "--long" in arguments:
         return TIERS
-    return ("fast", "smoke")
+    return QUICK_TIERS
 
 
 def _selects_tests(argument: str) -> bool:
@@ -437,6 +456,8 @@ def _summarize(tiers: Sequence[str], stages: Sequence[Stage]) -> None:
     for each in stages:
         _print(f"{each.name}: {_describe(each)}")
     if tiers and (others := [each for each in TIERS if each not in tiers]):
+        if tiers == QUICK_TIERS:
+            others.insert(0, f"the rest of {' and '.join(tiers)}")
         _print(f"{', '.join(others)}: not run; use scripts/test --all")
     skipped = (why for each in stages for why in each.tests("skipped").values())
     for reason, count in Counter(skipped).most_common():

@@ -29,6 +29,18 @@ TIMED_IMPORTS = re.compile(
     re.MULTILINE,
 )
 """A file with one of these imports may have a real timeout."""
+QUICK = (
+    *("unit", "golden", "tidy/test_repository.py"),
+    *("agents/test_dummy.py", "process/test_runner.py", "lab/test_cluster.py"),
+)
+"""The paths below `tests` that plain `scripts/test` runs."""
+NOT_QUICK = (
+    # These use much CPU time, mostly for whole clusters or generated input.
+    *("unit/node", "unit/sim", "unit/api/test_protocol.py", "unit/cli/test_dry_run.py"),
+    *("unit/web", "unit/config/keepalived/test_placement.py"),
+    # These need more than `scripts/prepare test` installs.
+    *("unit/installer", "unit/octavia_provider"),
+)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -48,6 +60,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--inventory-stage",
         metavar="NAME",
         help="read the inventory instead, and run only the tests of this stage",
+    )
+    parser.addoption(
+        "--quick",
+        action="store_true",
+        help="collect only the files that plain scripts/test runs",
     )
     parser.addoption("--long", action="store_true", help="also run tests marked long")
 
@@ -86,7 +103,18 @@ def _stage_paths(config: pytest.Config) -> set[Path]:
     return {path for file in files for path in (file, *file.parents)}
 
 
+def _is_left_out_of_quick(path: Path, tests: Path) -> bool:
+    def is_in(names: tuple[str, ...]) -> bool:
+        return any(path.is_relative_to(tests / each) for each in names)
+
+    is_test_file = path.is_relative_to(tests) and path.match("test_*.py")
+    return is_in(NOT_QUICK) or (is_test_file and not is_in(QUICK))
+
+
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    tests = config.rootpath / "tests"
+    if config.getoption("--quick") and _is_left_out_of_quick(collection_path, tests):
+        return True
     is_stage = config.getoption("--inventory-stage") is not None
     return True if is_stage and collection_path not in _stage_paths(config) else None
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.waiting import wait_for_text
-from scripts.run_tests import DURATIONS, JournalEntry, read_journal
+from scripts.run_tests import DURATIONS, JournalEntry, Stage, read_journal
+from tests.tiers import NOT_QUICK, QUICK
 
 ROOT = Path(__file__).resolve().parents[2]
 OWN_PIDS = Path("/proc/self/ns/pid")
@@ -260,6 +261,33 @@ def test_broken_module_and_command_fail_the_run_but_not_others(project: Path) ->
     assert "FAILED test_y.py\n" in summary
     assert "parallel: 1 passed" in summary
     assert "sim, process, databases, lab: not run" in summary
+
+
+def test_default_run_imports_only_the_quick_set(project: Path) -> None:
+    (project / "tests/unit/node").mkdir(parents=True)
+    (project / "tests/unit/test_x.py").write_text("def test_a(): pass")
+    others = ("tests/unit/node/test_y.py", "tests/test_z.py")
+    for each in others:
+        (project / each).write_text("import absent")
+
+    status, summary = run(project, "-n", "0")
+
+    assert (status, "parallel: 1 passed" in summary) == (0, True)
+    assert "the rest of fast and smoke" in summary
+    summary = run(project, "--all", "-n", "0")[1]
+    assert all(f"FAILED {each}\n" in summary for each in others)
+
+
+def test_paths_of_the_quick_set_exist() -> None:
+    assert [e for e in (*QUICK, *NOT_QUICK) if not (ROOT / "tests" / e).exists()] == []
+
+
+def test_progress_counts_finished_and_failed_tests(tmp_path: Path) -> None:
+    (journal := tmp_path / "journal").write_text('["a", "failed"]\n["b", "passed"]')
+
+    stage = Stage(name="lab", command=(), journal=journal, expected=("a", "b", "c"))
+
+    assert stage.progress() == "lab 2/3 (1 failed)"
 
 
 def test_journal_keeps_a_failure_and_ignores_a_partial_line(tmp_path: Path) -> None:

@@ -40,7 +40,7 @@ def main() -> int:
     if os.geteuid() != 0 or cgroup2_root() is None:
         sys.exit("the storm boots hosts with systemd, which needs root and cgroup v2")
     if not all(map(shutil.which, ("systemctl", "dbus-daemon"))):
-        sys.exit("the storm needs systemd and dbus\nhint: scripts/prepare dev")
+        sys.exit("the storm needs systemd and dbus\nhint: scripts/prepare all")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     rounds = range(1, 2 if given.siege else given.rounds + 1)
     with tempfile.TemporaryDirectory(prefix="clusterd-deb-") as scratch:

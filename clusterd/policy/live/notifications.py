@@ -27,36 +27,46 @@ def post_notifications(context: DecisionContext) -> Iterator[Operation]:
 def owed_notifications(context: DecisionContext) -> Iterator[OwedNotification]:
     """Yield the owed notifications that later actions wait for, the oldest first.
 
-    Until a node is fenced, the scheduler itself plans those about its instances.
+    Until a node is fenced, the scheduler itself plans those of its demotes and stops.
     """
     for each in context.state.status.notifications:
         is_known = history_name(each.operation.instance) in context.clones
-        if is_known and not each.unfenced and _can_report(context, each.operation.node):
+        if (
+            not is_known
+            or each.unfenced
+            or not _can_report(context, each.operation.node)
+        ):
+            continue
+        lost = [e for e in _changing(context, each) if not _can_report(context, e)]
+        if not lost or each.change in ("start", "promote"):
             yield each
 
 
-def due_notifications(context: DecisionContext) -> Iterator[Operation]:
-    """Yield the owed notifications to send now: those of each clone's oldest change."""
+def due_notifications(context: DecisionContext) -> list[Operation]:
+    """Return the notifications to send now: those of each clone's oldest change."""
     oldest: dict[str, tuple[str, list[NodeName]]] = {}
+    due = {}
     for each in owed_notifications(context):
         operation = each.operation
         change = (each.change, operation.changed_nodes)
         if oldest.setdefault(each.clone, change) != change:
             continue
-        own = context.state.status.of(operation.node, history_name(operation.instance))
-        if own is not None and not own.pending and not _is_changing(context, each):
-            yield replace(operation, operation_id="", session=0)
+        if any(_can_report(context, node) for node in _changing(context, each)):
+            continue
+        place = (operation.node, history_name(operation.instance))
+        if (own := context.state.status.of(*place)) is not None and not own.pending:
+            due[place] = replace(operation, operation_id="", session=0)
+    return list(due.values())
 
 
-def _is_changing(context: DecisionContext, owed: OwedNotification) -> bool:
-    """Tell whether a result of the change is still expected; a lost node sends none."""
-    return any(
-        (each.clone, each.operation) == (owed.clone, owed.change)
-        for node in owed.operation.changed_nodes
-        if _can_report(context, node)
-        for history in context.state.status.histories_on(node)
-        for each in history.pending
-    )
+def _changing(context: DecisionContext, owed: OwedNotification) -> Iterator[NodeName]:
+    """Yield the nodes on which the reported change has no result yet."""
+    for node in owed.operation.changed_nodes:
+        pending = (
+            e for h in context.state.status.histories_on(node) for e in h.pending
+        )
+        if any((e.clone, e.operation) == (owed.clone, owed.change) for e in pending):
+            yield node
 
 
 def _can_report(context: DecisionContext, name: str) -> bool:

@@ -7,14 +7,15 @@ from typing import NamedTuple
 from clusterd.model.activity import may_be_active, may_be_promoted
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.cluster import ClusterState
-from clusterd.model.data_loss import data_refusals
+from clusterd.model.data_loss import data_refusals, leaving_nodes
+from clusterd.model.format_changes import OWED_RECOVERY_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import Promotion, promotion_score, score_attributes
 from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.result import FailCount
 from clusterd.model.score import INFINITY
-from clusterd.model.status import NodeHistory, Status
+from clusterd.model.status import Status
 
 
 class Correction(NamedTuple):
@@ -42,8 +43,8 @@ def corrections(state: ClusterState) -> Iterator[Correction]:
 def failed_promotions_on(state: ClusterState, node: NodeName) -> Counter[ResourceName]:
     """Return, by clone, the failed promotions for which other nodes are preferred.
 
-    They count while they are recent or the clone has a healthy primary. In a later
-    failover only the scores decide, because they tell which replica has the most data.
+    They count while they are recent or a healthy primary can stay. Otherwise only the
+    scores decide, because they tell which replica has the most data.
     """
     status, found = state.status, Counter[ResourceName]()
     for count in status.fail_counts_on(node):
@@ -54,8 +55,10 @@ def failed_promotions_on(state: ClusterState, node: NodeName) -> Counter[Resourc
             continue
         if any((e.resource, e.node) == (clone.name, node) for e in status.moves):
             continue
-        primaries = {e.node for e in _healthy(state, clone) if may_be_promoted(e)}
-        if node not in primaries and (primaries or count.streak):
+        primaries = _primaries(state, clone)
+        moving = {e.source for e in status.moves if e.resource == clone.name}
+        staying = primaries - leaving_nodes(state, clone) - moving
+        if node not in primaries and (staying or count.streak):
             found[clone.name] += count.failed_promotions
     return found
 
@@ -63,25 +66,40 @@ def failed_promotions_on(state: ClusterState, node: NodeName) -> Counter[Resourc
 def paused_instances(state: ClusterState) -> Iterator[tuple[Clone, FailCount]]:
     """Yield the stopped instances whose delayed start would hold up a promotion.
 
-    The scheduler promotes only after all starts, and may choose the paused instance.
+    The scheduler promotes only after all starts, and may choose the paused instance. A
+    group that still runs in part is left alone while the clone has a primary.
     """
+    if state.log_format < OWED_RECOVERY_FORMAT:
+        return
     for count in state.status.fail_counts:
         name = history_name(count.instance)
         clone = state.configuration.top_of(name) if count.pause else None
         if not isinstance(clone, Clone) or not clone.promotable:
             continue
-        history = state.status.of(count.node, name)
-        if history is not None and not may_be_active(history):
+        parts = [name] if clone.copies else [e.name for e in primitives_of(clone)]
+        active = [
+            each
+            for each in parts
+            if (history := state.status.of(count.node, each)) is None
+            or may_be_active(history)
+        ]
+        if name not in active and not (active and _primaries(state, clone)):
             yield clone, count
 
 
-def _healthy(state: ClusterState, clone: Clone) -> Iterator[NodeHistory]:
-    """Yield the clone's probed histories on online nodes where it has no failure."""
+def _primaries(state: ClusterState, clone: Clone) -> set[NodeName]:
+    """Return the online nodes on which the clone is promoted and has no failure."""
+    found = set()
     for member in state.members:
-        found = (state.status.of(member.name, e.name) for e in primitives_of(clone))
-        parts = [each for each in found if each is not None and each.last is not None]
-        if member.state is MemberState.ONLINE and not any(e.failure for e in parts):
-            yield from parts
+        known = (state.status.of(member.name, e.name) for e in primitives_of(clone))
+        parts = [each for each in known if each is not None and each.last is not None]
+        if (
+            member.state is MemberState.ONLINE
+            and any(map(may_be_promoted, parts))
+            and not any(each.failure for each in parts)
+        ):
+            found.add(member.name)
+    return found
 
 
 def _preference(status: Status, clone: Clone, last: Promotion) -> int:

@@ -291,7 +291,7 @@ def after_failed_promotion():
     return site
 
 
-@pytest.mark.parametrize("trigger", ["cleanup", "move", "failover"])
+@pytest.mark.parametrize("trigger", ["cleanup", "move", "standby", "failover"])
 def test_healthy_primary_is_not_demoted_again_for_a_failed_promotion(trigger):
     world = after_failed_promotion().world
 
@@ -299,6 +299,8 @@ def test_healthy_primary_is_not_demoted_again_for_a_failed_promotion(trigger):
         world.request(N1, CleanUp(resource="db"))
     elif trigger == "move":
         request_move(world, N2)
+    elif trigger == "standby":
+        world.request(N3, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
     else:
         power_off(world, N1)
     world.run(8.0)
@@ -341,3 +343,37 @@ def test_paused_replica_does_not_delay_a_failover():
 
     assert site.world.state(N3).status.fail_count(N2, "db").pause
     site.world.until(lambda: site.world.computers[N2].active, within=20.0)
+
+
+def test_paused_group_member_does_not_stop_the_rest_of_its_instance():
+    text = SITE.replace("resource: db,", "resource: both,").replace(
+        "clones:",
+        "  helper: {agent: test:Echo, meta: {release: process}}\n"
+        "groups: {both: {members: [db, helper]}}\nclones:",
+    )
+    site = Site(text)
+    active = site.world.computers[N2].active
+    (helper,) = (each for each in active if each.startswith("helper"))
+
+    for _ in range(4):
+        active.remove(helper)
+        site.world.feed(N2, Noticed(instance=helper, what="a process exited"))
+        site.world.until(lambda: helper in active)
+        site.world.run(0.5)
+
+    assert site.world.state(N3).status.fail_count(N2, "helper").streak == 4
+    assert site.changes() == []
+
+
+def test_demote_of_a_lost_node_is_reported_only_after_its_release():
+    site = Site(SITE.replace("process}, operations", "stop}, operations"))
+    site.hold("n1 demote")
+    request_move(site.world, N2)
+
+    site.world.cut.add(N1)
+    site.world.run(10.0)
+
+    assert site.world.state(N3).member(N1).state is MemberState.LOST
+    assert site.nodes("post-demote") == []
+    site.world.until(lambda: "n2 promote" in site.calls, within=120.0)
+    assert site.nodes("post-demote") == [N2, N3]

@@ -36,6 +36,7 @@ class Kind:
     lock: str = ""
     """A primary's file that keeps the agent from starting it again, until removed."""
     packages: tuple = ()
+    servers: int = 3
     moves: str = "db"
     """The resource whose move changes the server at the address."""
 

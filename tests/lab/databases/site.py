@@ -1,9 +1,10 @@
-"""Three hosts with a database and a writing client.
+"""Hosts with a database and a writing client.
 
 What the client saw, and which server follows which, is found without the manager.
 """
 
 import contextlib
+import signal
 import subprocess
 import sys
 import time
@@ -64,6 +65,15 @@ class Site:
             self._writer.kill()
             self._writer.wait()
 
+    @contextlib.contextmanager
+    def paused_writer(self):
+        """Suspend the client, and provide the numbers of all acknowledged writes."""
+        self._writer.send_signal(signal.SIGSTOP)
+        try:
+            yield set(self._writes(0.0))
+        finally:
+            self._writer.send_signal(signal.SIGCONT)
+
     def primary(self):
         """Return the one live host that has the address, or None."""
         alive = (each for each in self.hosts.rack.hosts if each.pid is not None)
@@ -89,9 +99,9 @@ class Site:
         self.await_service()
 
     def await_whole(self):
-        """Wait until both replicas follow the primary, and it could fail over."""
+        """Wait until all replicas follow the primary, and it could fail over."""
         self._wait(
-            "two replicas",
+            "all replicas",
             lambda: self._is_whole() and self.manager.is_ready(self.hosts.hosts["n1"]),
             interval=2.5,  # Each look starts several programs.
         )
@@ -165,7 +175,7 @@ class Site:
         primary = self.primary()
         return (
             primary is not None
-            and self._output(primary, self.kind.followers) == "2"
+            and self._output(primary, self.kind.followers) == str(self.kind.servers - 1)
             and all(map(self._follows, self.others(primary)))
         )
 
@@ -214,7 +224,7 @@ def empty_site(directory, kind, manager, package=None):
                 *rack.on_switch, "mount", "-t", "tmpfs", "-o", "size=1500m", "pg", disk
             )
 
-    with debian_hosts(directory, packages, prepare=prepare) as hosts:
+    with debian_hosts(directory, packages, kind.servers, prepare) as hosts:
         if is_postgresql:
             hosts.on_all(_OWN_DISK)
         names = "".join(f"{each.address} {each.name}\n" for each in hosts.rack.hosts)

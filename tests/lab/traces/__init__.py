@@ -1,0 +1,1 @@
+"""The recording agent under real Pacemaker and clusterd."""

@@ -1,0 +1,1 @@
+"""Scenarios and expectations for comparing agent calls with those of Pacemaker."""

@@ -1,0 +1,70 @@
+"""Agents get the calls that Pacemaker makes, also across changes of coordinator."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.traces.expectations import mismatch
+from tests.traces.in_memory import InMemory
+from tests.traces.scenarios import SCENARIOS, Scenario, play
+
+EVERY_STEP = range(100)
+SWITCHOVER = Scenario("switchover", "promote", "n2", "success", "undisturbed")
+
+
+def scenarios(*in_gate):
+    """Parametrize with all scenarios; those with other endings are `long`."""
+    cases = [
+        pytest.param(
+            each, marks=() if str(each).endswith(in_gate) else pytest.mark.long
+        )
+        for each in SCENARIOS
+    ]
+    return pytest.mark.parametrize("scenario", cases, ids=str)
+
+
+@scenarios("success.score", "failure.undisturbed", "timeout.standby")
+def test_calls_match_pacemaker(scenario):
+    found = mismatch(scenario, play(scenario, InMemory()))
+
+    assert not found, found
+
+
+@scenarios("failure.undisturbed", ".promote.success.standby", "stop.success.standby")
+def test_calls_match_with_a_hand_over_at_every_step(scenario):
+    calls = play(scenario, InMemory(hand_overs=EVERY_STEP))
+
+    found = mismatch(scenario, calls, has_hand_over=True)
+    assert not found, found
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "scenario",
+    [
+        replace(SWITCHOVER, outcome="failure"),
+        Scenario("primary_error", "demote", "n1", "success", "undisturbed"),
+        Scenario("primary_crash", "post-demote", "n2", "success", "undisturbed"),
+        Scenario("migration", "migrate_to", "n1", "success", "undisturbed"),
+    ],
+    ids=str,
+)
+def test_calls_match_with_one_hand_over_at_any_step(scenario):
+    play(scenario, undisturbed := InMemory())
+    assert undisturbed.steps
+
+    for step in range(undisturbed.steps):
+        calls = play(scenario, InMemory(hand_overs=[step]))
+        found = mismatch(scenario, calls, has_hand_over=True)
+        assert not found, f"step {step}: {found}"
+
+
+def test_comparison_rejects_any_missing_or_overtaken_call():
+    calls = play(SWITCHOVER, InMemory())
+    assert not mismatch(SWITCHOVER, calls, has_hand_over=True)
+
+    for call in calls[:-1]:
+        others = [each for each in calls if each is not call]
+        late = replace(call, ended=calls[-1].ended)
+        assert mismatch(SWITCHOVER, others, has_hand_over=True), call
+        assert mismatch(SWITCHOVER, [*others, late], has_hand_over=True), call

@@ -30,7 +30,6 @@ from clusterd.state.fencing_documents import (
 )
 
 TEST_TIMEOUT = 600.0
-"""Each node in turn may wait for a device as long as a fencing would."""
 """Seconds; management controllers are slow, and each is queried from every node."""
 
 

@@ -160,12 +160,13 @@ def _is_started_at_once(unit: Unit) -> bool:
 
 def _start_period(unit: Unit) -> tuple[float, float]:
     """Return the monotonic times between which the service was last starting."""
-    if unit.state == "activating":
-        return unit.began, float("inf")
-    ready = unit.became_active
+    began, ready = unit.began, unit.became_active
+    if ready < began:  # It is still starting, or the start has failed.
+        ended = unit.get("InactiveEnterTimestampMonotonic") / 1e6
+        return began, ended + START_WINDOW if ended >= began else float("inf")
     if ready and _is_started_at_once(unit):
         ready += START_WINDOW
-    return unit.began, ready
+    return began, ready
 
 
 def _is_within(moment: float, periods: Sequence[tuple[float, float]]) -> bool:

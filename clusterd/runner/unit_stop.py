@@ -46,6 +46,8 @@ class _Progress:
     """When that run was started."""
     was_running: bool
     """The service had not ended by itself when the cluster first stopped it."""
+    has_failed_start: bool = False
+    """That start failed or was interrupted, so systemd has skipped `ExecStop=`."""
     unfinished: list[str] | None = None
     """The keys of the commands to repeat; None until the service is down."""
     orphaned: list[str] = field(default_factory=list)
@@ -94,6 +96,7 @@ class ServiceStop:
         progress, name = self._progress, self._unit.name
         commands = self._unit.results(*STOP_COMMANDS)
         if progress.unfinished is None:
+            progress.has_failed_start = self._unit.became_active < self._unit.began
             progress.unfinished = [e.key for e in commands if self._is_unfinished(e)]
             progress.orphaned = self._orphaned()
         due = [each for each in commands if each.key in progress.unfinished]
@@ -128,8 +131,10 @@ class ServiceStop:
 
     def _is_unfinished(self, command: Command) -> bool:
         unit = self._unit
-        if not 0 < unit.began <= unit.became_active:
-            return False  # The start has failed, so the commands may find nothing.
+        if not unit.began:
+            return False
+        if self._progress.has_failed_start:
+            return bool(self._facts.outside) and not command.has_succeeded
         if not self._is_needed:
             is_killed = command.is_killed and command.status == signal.SIGKILL
             return is_killed and unit.specific("Result") != "timeout"
@@ -165,6 +170,10 @@ class ServiceStop:
         """Tell whether a command has failed only because nothing was left to stop."""
         if not self._is_needed:
             return True
+        if self._progress.has_failed_start:
+            return _finds_nothing(errors) or not any(
+                map(is_populated, self._facts.appeared)
+            )
         has_crashed = not self._progress.was_running
         if _finds_nothing(errors):
             # A script may have had more to do after that call.
@@ -185,7 +194,9 @@ class ServiceStop:
             map(_may_have_ended_work, unit.results(*STOP_COMMANDS))
         ):
             return []
-        is_detached = facts.client and unit.specific("RemainAfterExit")
+        is_detached = facts.client and (
+            self._progress.has_failed_start or unit.specific("RemainAfterExit")
+        )
         if not is_detached and not self._has_lost_client():
             return []
         return [] if facts.scopes else list(map(str, facts.appeared))

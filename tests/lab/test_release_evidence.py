@@ -745,6 +745,30 @@ def test_failed_start_stops_although_its_cleanup_fails(node, service):
     assert node.unit(unit, "stop").status == 0
 
 
+@pytest.mark.parametrize("then", ["false", "sleep 1000"], ids=["failed", "interrupted"])
+def test_unfinished_start_is_not_stopped_while_its_work_runs(node, service, then):
+    unit = service(
+        *ONESHOT,
+        "ExecStart=systemd-run -u @-job sleep 1016",
+        f"ExecStart={then}",
+        "ExecStop=sh -c 'test -e /run/@ && systemctl stop @-job'",
+    )
+    assert node.unit(unit, "start", timeout=5.0).status != 0
+    node.host.wait_until(f"systemctl is-active {unit}-job")
+
+    assert node.unit(unit, "stop").status == 1
+    node.sh(f"touch /run/{unit}")
+    assert node.unit(unit, "stop").status == 0
+    assert node.count(".*/sleep 1016") == 0
+
+
+def test_failed_start_that_launched_nothing_stops(node, service):
+    unit = service(*ONESHOT, "ExecStart=systemd-run /missing", "ExecStop=false")
+
+    assert node.unit(unit, "start").status == 1
+    assert node.unit(unit, "stop").status == 0
+
+
 def test_successful_stop_reports_an_address_that_its_start_added(node, name):
     node.script(name, "start", "ip address add 192.0.2.43/24 dev eth0")
 

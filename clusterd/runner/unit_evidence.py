@@ -21,7 +21,13 @@ from clusterd.runner.evidence.processes import (
     lasting,
     with_descendants,
 )
-from clusterd.runner.unit_family import START_COMMANDS, STOP_COMMANDS, Family, Unit
+from clusterd.runner.unit_family import (
+    DOWN,
+    START_COMMANDS,
+    STOP_COMMANDS,
+    Family,
+    Unit,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -127,7 +133,9 @@ class _Work:
         """The start periods of the cluster's units that are likely to make a scope."""
         names = (e for e in recorded_units() if e.endswith(".service"))
         units = (Unit(self._bus, each) for each in names)
-        return [_start_period(each) for each in units if _may_launch(each)]
+        return [
+            _start_period(e) for e in units if e.state not in DOWN and _may_launch(e)
+        ]
 
     @cached_property
     def _processes(self) -> list[Process]:

@@ -37,13 +37,17 @@ class ProcessFreezer:
         Raises OSError if one may still run; the caller must then kill them all.
         """
         self._groups, self._blocked = [], []
+        # A lease names all instances of a clone, although only one may run here.
+        unseen = {each.partition(":")[0] for each in instances}
         for instance in instances:
             groups = self._block_and_locate(instance)
-            if not any(map(is_populated, groups)):
-                raise OSError(f"{instance} has no process in its cgroup")
+            if any(map(is_populated, groups)):
+                unseen.discard(instance.partition(":")[0])
             for group in groups:
                 self._groups.append(group)
                 _freeze_cgroup(group, has_time)
+        if unseen:
+            raise OSError(f"{min(unseen)} has no process in its cgroup")
         if instances:
             self._require_no_others(instances)
 

@@ -9,9 +9,11 @@ import sys
 import pytest
 
 from clusterd.host import procfs
+from clusterd.host.cgroups import FROZEN, cgroup_mount_point, is_populated
 from clusterd.host.freezing import ProcessFreezer
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
+from clusterd.host.process import file_name
 from clusterd.host.process_tracking import ProcessOwners
 from clusterd.ocf.call import Call
 from clusterd.ocf.process import identify, is_of_another_node
@@ -27,6 +29,7 @@ pytestmark = [
 ]
 
 WEB = f"web-{os.getpid()}"
+CLONE = f"db-{os.getpid()}"
 NAME = f"export CLUSTERD_RESOURCE={WEB};"
 NODE = "export CLUSTERD_NODE_ID={node};"
 OTHER_NODE = "export CLUSTERD_NODE_ID=1-00000000;"
@@ -69,6 +72,34 @@ def service(node, script):
             os.killpg(shell.pid, signal.SIGKILL)
 
 
+@pytest.fixture
+def cgroups():
+    """Yield a cgroup tree in which `WEB` and `CLONE:1` each have a process."""
+    root = cgroup_mount_point() / f"clusterd-test-{os.getpid()}"
+    with contextlib.ExitStack() as stack:
+        root.mkdir()
+        stack.callback(root.rmdir)
+        for instance in (WEB, f"{CLONE}:1"):
+            group = root / file_name(instance)
+            group.mkdir()
+            stack.callback(group.rmdir)
+            process = stack.enter_context(subprocess.Popen(["sleep", "600"]))
+            stack.callback(process.kill)
+            (group / "cgroup.procs").write_text(str(process.pid))
+        yield root
+
+
+def frozen_groups(cgroups, node, instances):
+    """Freeze and thaw these instances, and return the cgroups that were frozen."""
+    freezer = ProcessFreezer(cgroups, node)
+    try:
+        freezer.freeze(instances, lambda: True)
+        return [e.parent.name for e in cgroups.glob(f"*/{FROZEN}") if is_populated(e)]
+    finally:
+        freezer.thaw()
+        freezer.tidy()
+
+
 def await_end(pid):
     wait_until("the end of the process", lambda: identify(pid) is None)
 
@@ -99,15 +130,23 @@ def test_own_process_is_counted_and_killed(node, case):
 
 
 @pytest.mark.parametrize("case", FOREIGN)
-def test_foreign_process_is_not_counted_or_killed_and_allows_a_freeze(node, case):
+def test_foreign_process_is_not_counted_or_killed_and_allows_a_freeze(
+    node, cgroups, case
+):
     with service(node, FOREIGN[case]) as pid:
         used = measure({}, (), None, ProcessOwners(None, node.timer_slacks))
 
         assert not any(pid in each.pids for each in used)
         assert not ProcessFinder(None, node.timer_slacks).all_of(WEB)
-        ProcessFreezer(None, node).freeze([WEB], lambda: True)
+        assert frozen_groups(cgroups, node, [WEB]) == [WEB]
         assert kill_pass([WEB], None, node) == ()
         assert identify(pid) is not None
+
+
+def test_clone_is_frozen_if_one_of_its_instances_has_a_process(node, cgroups):
+    instances = [f"{CLONE}:{number}" for number in range(3)]
+
+    assert frozen_groups(cgroups, node, instances) == [file_name(instances[1])]
 
 
 @pytest.mark.parametrize("earlier", ["", SLACK], ids=["new", "by an older runner"])

@@ -110,3 +110,7 @@ fails after a plain cleanup is not counted. Before, only a stop or a reboot ends
 SELF_RESET_FORMAT = 5
 """The guard can reset its host to enforce the bound of class `stop`. Before, only a
 watchdog enforced it."""
+
+ISOLATED_RESTART_FORMAT = 5
+"""A restart request outlasts the report of a node that kept the instance running while
+it was isolated. Before, that report dropped the request."""

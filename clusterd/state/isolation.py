@@ -13,11 +13,19 @@ from clusterd.model.constraint import (
     Location,
     Order,
 )
+from clusterd.model.format_changes import ISOLATED_RESTART_FORMAT
 from clusterd.model.isolation import isolation_scope, started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import names_within
-from clusterd.model.status import Hold, HoldKind, NodeHistory, Operation, Status
+from clusterd.model.status import (
+    RESTART_ASKED,
+    Hold,
+    HoldKind,
+    NodeHistory,
+    Operation,
+    Status,
+)
 from clusterd.state.activity import is_active, reset_for_probe
 from clusterd.state.command import Admit, ReportIsolation, SetHold
 from clusterd.state.history import accept, entry
@@ -133,7 +141,9 @@ def report_isolation(
             if history_name(each.instance) not in names
         }
         started = (
-            NodeHistory(node=node, instance=each.instance, started=each)
+            NodeHistory(
+                node=node, instance=each.instance, started=_with_request(state, each)
+            )
             for each in command.started
         )
         for each in (*_to_probe(status, node, names), *started):
@@ -146,6 +156,20 @@ def report_isolation(
     text = f"{node} managed resources without quorum for {command.seconds:.1f} s"
     cause = "it was cut off or evicted, and they have `on-doubt: start`"
     return accept(state, entry("isolated", text, command.wall, node=node, cause=cause))
+
+
+def _with_request(state: Replicated, reported: Operation) -> Operation:
+    """Keep an open restart or reload request, unless the node reports a new start."""
+    history = state.status.of(reported.node, history_name(reported.instance))
+    known = history.started if history else None
+    if state.format < ISOLATED_RESTART_FORMAT or known is None:
+        return reported
+    is_new = (
+        reported.operation == "start" and reported.operation_id != known.operation_id
+    )
+    if is_new or not known.digest.startswith(RESTART_ASKED):
+        return reported
+    return replace(reported, digest=known.digest)
 
 
 def predates_report(state: Replicated, operation: Operation, planned_at: int) -> bool:

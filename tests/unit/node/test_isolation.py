@@ -1,10 +1,12 @@
 """`on-doubt: start`: a node that hears no other node runs the resource."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState
-from clusterd.model.status import Hold, HoldKind
+from clusterd.model.status import RESTART_ASKED, Hold, HoldKind
 from clusterd.node.inputs import LeadershipRequested, RaftReceived, RemovalReported
 from clusterd.state.command import (
     CleanUp,
@@ -12,10 +14,14 @@ from clusterd.state.command import (
     Configure,
     Evict,
     RemoveMember,
+    ReportIsolation,
+    Restart,
     SetAttributes,
     SetHold,
 )
+from clusterd.state.isolation import report_isolation
 from clusterd.state.reply import Accepted, Refused
+from clusterd.state.restart import restart
 from tests.unit.node.configured import loaded, running
 from tests.unit.node.harness import N1, N2, N3, WALL
 from tests.unit.node.pairs import (
@@ -445,3 +451,16 @@ def test_wait_ends_for_a_holder_that_only_the_coordinator_does_not_hear():
 
     world.until(lambda: world.holders() == [N1], 3 * world.timing.lease)
     assert world.leader() == N2
+
+
+@pytest.mark.parametrize(("found_by", "is_open"), [("monitor", True), ("start", False)])
+def test_report_ends_a_restart_request_only_after_a_new_start(found_by, is_open):
+    state = pair(SITE % N1).state(N1)
+    started = state.status.of(N1, "vip").started
+    reported = replace(started, operation=found_by, operation_id="isolated@1.1")
+    state, _ = restart(state, Restart(resource="vip"))
+
+    report = ReportIsolation(node=N1, seconds=5.0, started=(reported,))
+    state, _ = report_isolation(state, report)
+
+    assert (state.status.of(N1, "vip").started.digest == RESTART_ASKED) == is_open

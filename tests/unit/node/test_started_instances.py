@@ -435,15 +435,18 @@ def test_failed_stop_of_a_removed_resource_is_an_error_until_it_is_given_up():
     site.fails = lambda _node, run: (run.action, run.instance) == ("stop", "b")
     site.apply(EMPTY)
 
+    hints = []
     for _ in range(2):
         state = site.world.state(N1)
         (problem,) = removed_problems(state)
         assert problem["text"].endswith(f"may still be running on {site.host()}")
-        assert problem["next"].endswith("the stop is retried automatically")
+        assert "the stop is retried automatically" in problem["next"]
+        hints.append(problem["next"])
         assert problem["cause"].endswith("; the stop of a waits for it")
         request = Request(verb="cleanup", args={"resource": "b"})
         site.request(*METHODS["cleanup"].build(request, state, 0.0).commands)
 
+    assert hints[0].endswith(f"cleanup b --node {site.host()} --override failed-stop")
     assert not list(removed_problems(site.world.state(N1)))
     assert [each.name for each in site.everywhere()] == ["b"]
 

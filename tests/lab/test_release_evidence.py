@@ -668,6 +668,8 @@ def test_killed_stop_command_fails_the_stop_until_it_finishes(
     node.unit(unit, "start", release=release)
 
     assert node.unit(unit, "stop").status == status
+    node.sh("systemctl daemon-reload")
+    assert node.unit(unit, "stop").status == status
     node.sh(f"touch /run/{unit}")
     assert node.unit(unit, "stop").status == 0
 

@@ -58,16 +58,21 @@ def reboot() -> None:
 
 
 def reset_host(
-    guard_socket: Path, resources: Sequence[str], restart: Callable[[], None]
+    guard_socket: Path,
+    resources: Sequence[str],
+    restart: Callable[[], None],
+    *,
+    write: Callable[[Path, bytes], None] = write_atomically,
+    timeout: float = SAVE_TIMEOUT,
 ) -> None:
     """Save the reason and call `restart`, which is `reboot`. Raises OSError."""
     file = _permit(guard_socket).readlink()
     reason = ResetReason(resources=resources, wall=wall_time(), boot=_boot_id())
-    _run_briefly(lambda: _save(file, reason))
+    _run_briefly(lambda: _save(file, reason, write), timeout)
     try:
         restart()
     except OSError:
-        _run_briefly(file.unlink)
+        _run_briefly(file.unlink, timeout)
         raise
 
 
@@ -85,16 +90,18 @@ def read_reset_reason(file: Path) -> ResetReason | None:
     return None if reason.boot == _boot_id() else reason
 
 
-def _save(file: Path, reason: ResetReason) -> None:
+def _save(
+    file: Path, reason: ResetReason, write: Callable[[Path, bytes], None]
+) -> None:
     try:
-        write_atomically(file, json.dumps(asdict(reason)).encode())
+        write(file, json.dumps(asdict(reason)).encode())
     finally:
         text = f"{', '.join(reason.resources)} did not stop in time; resetting the host"
         os.write(2, f"clusterd-guard: {text}\n".encode())
 
 
-def _run_briefly(action: Callable[[], None]) -> None:
-    """Run I/O that may fail or hang, and wait for at most `SAVE_TIMEOUT`."""
+def _run_briefly(action: Callable[[], None], timeout: float) -> None:
+    """Run I/O that may fail or hang, and wait for at most `timeout`."""
 
     def run() -> None:
         with suppress(OSError):
@@ -103,7 +110,7 @@ def _run_briefly(action: Callable[[], None]) -> None:
     with suppress(RuntimeError):  # The host is out of memory or process IDs.
         thread = threading.Thread(target=run, daemon=True)
         thread.start()
-        thread.join(SAVE_TIMEOUT)
+        thread.join(timeout)
 
 
 def _permit(guard_socket: Path) -> Path:

@@ -5,7 +5,6 @@ import threading
 
 import pytest
 
-from clusterd.host import self_reset
 from clusterd.host.self_reset import read_reset_reason, reset_host, set_reset_permit
 
 
@@ -24,40 +23,41 @@ def test_no_reset_after_the_permit_was_withdrawn(permitted):
         reset_host(socket, ["db"], lambda: pytest.fail("the host was reset"))
 
 
-def test_reason_is_saved_first_and_counts_only_in_a_later_boot(permitted, monkeypatch):
+def test_reason_is_saved_first_and_counts_only_in_a_later_boot(permitted):
     socket, file = permitted
-    monkeypatch.setattr(self_reset, "SAVE_TIMEOUT", 60.0)
     saved = {}
 
-    reset_host(socket, ["db"], lambda: saved.update(json.loads(file.read_bytes())))
+    reset_host(
+        socket,
+        ["db"],
+        lambda: saved.update(json.loads(file.read_bytes())),
+        timeout=60.0,
+    )
 
     assert read_reset_reason(file) is None
     file.write_text(json.dumps({**saved, "boot": "earlier"}))
     assert read_reset_reason(file).resources == ["db"]
 
 
-def test_hanging_disk_does_not_prevent_the_reset(permitted, monkeypatch):
+def test_hanging_disk_does_not_prevent_the_reset(permitted):
     was_reset, has_written = threading.Event(), threading.Event()
 
     def write(*_):
         if was_reset.wait(60.0):
             has_written.set()
 
-    monkeypatch.setattr(self_reset, "write_atomically", write)
-
-    reset_host(permitted[0], ["db"], was_reset.set)
+    reset_host(permitted[0], ["db"], was_reset.set, write=write)
 
     assert has_written.wait(60.0)
 
 
-def test_refused_reset_leaves_no_reason(permitted, monkeypatch):
+def test_refused_reset_leaves_no_reason(permitted):
     socket, file = permitted
-    monkeypatch.setattr(self_reset, "SAVE_TIMEOUT", 60.0)
 
     def refuse():
         raise PermissionError
 
     with pytest.raises(PermissionError):
-        reset_host(socket, ["db"], refuse)
+        reset_host(socket, ["db"], refuse, timeout=60.0)
 
     assert not file.exists()

@@ -38,7 +38,29 @@ def may_be_promoted(history: NodeHistory | None) -> bool:
         return True
     changes = any(each.operation in ("promote", "demote") for each in history.pending)
     seen = any(each.code in PROMOTED_CODES for each in history.monitors.values())
-    return changes or seen or _left_promoted(history.last)
+    if changes or seen:
+        return True
+    return _left_promoted(history.last) and not _is_unpromoted_stop(history)
+
+
+def is_known_unpromoted(history: NodeHistory) -> bool:
+    """Tell whether the instance will still count as unpromoted if its stop fails.
+
+    A failed start or probe shows no role, and the demote of a failed primary is not
+    trusted.
+    """
+    last, failure = history.last, history.failure
+    if last is None or may_be_promoted(history) or history.demoted_for:
+        return False
+    if failure is not None and failure.code in PROMOTED_CODES:
+        return False
+    has_succeeded = last.outcome is Outcome.DONE and last.code is ExitCode.SUCCESS
+    return has_succeeded or _is_unpromoted_stop(history)
+
+
+def _is_unpromoted_stop(history: NodeHistory) -> bool:
+    last, stop = history.last, history.unpromoted_stop
+    return bool(stop) and last is not None and last.operation_id == stop
 
 
 def _left_promoted(last: OperationResult) -> bool:

@@ -101,7 +101,8 @@ report them."""
 OWED_RECOVERY_FORMAT = 5
 """The state records the stop that a failed instance still needs, the post-notifications
 that are owed, and failed notifications and promotions. Before, a demote ended a
-failure, and only the coordinator knew of the post-notifications."""
+failure, only the coordinator knew of the post-notifications, and a replica counted as
+promoted after a failed stop."""
 
 FAILED_STOP_FORMAT = 5
 """A cleanup can override the failed stop that a node remembers, and the probe that

@@ -253,6 +253,9 @@ class NodeHistory:
     is_stop_waived: bool = False
     """An operator has overridden a failed stop. This concerns only the first probe,
     while `last` is None (`FAILED_STOP_FORMAT`)."""
+    unpromoted_stop: str = ""
+    """The operation ID of a failed stop of an instance that was known to be unpromoted
+    (`OWED_RECOVERY_FORMAT`)."""
 
     @property
     def needs_probe(self) -> bool:

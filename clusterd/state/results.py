@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.model.activity import may_be_active
+from clusterd.model.activity import PROMOTED_CODES, is_known_unpromoted, may_be_active
 from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import has_failed_stop, is_ended_by_demote, is_refused_probe
 from clusterd.model.exclusive import activating_operation
@@ -200,6 +200,8 @@ def _apply_result(
             new = _keep_start(history, new, result)
         if (failure := history.failure) and _still_needs_stop(state, failure, result):
             new = replace(new, failure=failure, demoted_for=failure.operation_id)
+        if _is_failed_stop_of_replica(state, history, result):
+            new = replace(new, unpromoted_stop=result.operation_id)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
     state = replace(state, status=state.status.with_history(new))
@@ -232,6 +234,18 @@ def _still_needs_stop(
         and result.operation == "demote"
         and not result.is_failure
         and not is_ended_by_demote(state.configuration, failure)
+    )
+
+
+def _is_failed_stop_of_replica(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> bool:
+    return (
+        state.format >= OWED_RECOVERY_FORMAT
+        and result.operation == "stop"
+        and result.is_failure
+        and result.code not in PROMOTED_CODES
+        and is_known_unpromoted(history)
     )
 
 
@@ -293,7 +307,7 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
         return replace(new, failure=result, last_failure=result)
     if result.operation == RELOAD:
         return after_reload(history, result)
-    new = replace(new, failure=None, demoted_for="")
+    new = replace(new, failure=None, demoted_for="", unpromoted_stop="")
     if result.operation != "demote" and _is_found_killed(new.last_failure):
         new = replace(new, last_failure=None)  # It has no fail count to expire with.
     if not is_active(new):

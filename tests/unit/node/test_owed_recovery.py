@@ -332,6 +332,44 @@ def test_third_instance_is_promoted_if_the_best_two_cannot_be():
     assert primaries(site.world) == [N3]
 
 
+@pytest.mark.parametrize("release", ["process", "stop"])
+def test_replica_that_cannot_be_stopped_does_not_prevent_a_promotion(release):
+    site = Site(SITE.replace("process}, operations", release + "}, operations"))
+    site.world.computers[N2].failing.add("stop")
+    site.fail_monitor(N2)
+    assert site.changes() == ["n2 stop", "n2 stop"]
+
+    site.fail_monitor(N1)
+    assert site.nodes("promote") == [N1]
+
+    power_off(site.world, N1)
+    site.world.until(lambda: primaries(site.world) == [N3], within=120.0)
+
+
+@pytest.mark.parametrize("doubt", ["seen promoted", "failed start", "failed probe"])
+def test_failed_stop_in_an_unknown_role_prevents_a_promotion(doubt):
+    site = Site()
+    failing = site.world.computers[N2].failing
+    if doubt == "failed start":
+        site.hold("n2 start")
+        site.fail_monitor(N2)
+        failing.add("stop")
+        site.finish("n2 start", 1)
+    else:
+        failing.add("stop")
+        site.fail_monitor(N2, 9 if doubt == "seen promoted" else 1)
+    if doubt == "failed probe":
+        site.hold("n2 monitor")
+        site.world.request(N3, CleanUp(resource="db"))
+        site.finish("n2 monitor", 1)
+
+    power_off(site.world, N1)
+    site.world.run(15.0)
+
+    assert site.nodes("promote") == []
+    assert "stop failed on n2" in problems(site.world)["resource-not-promoted"]["cause"]
+
+
 def test_paused_replica_does_not_delay_a_failover():
     site = Site()
     for _ in range(7):

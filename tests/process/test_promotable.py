@@ -28,6 +28,7 @@ resources:
       # It has no process, so a failover waits for these two.
       demote: {timeout: 4s}
       stop: {timeout: 4s}
+      promote: {timeout: 120s}
       monitor:
         - {interval: 2s, role: promoted}
         - {interval: 3s, role: unpromoted}
@@ -72,10 +73,15 @@ def _role_file(node: LocalDaemon) -> Path:
 
 
 def _install(node: LocalDaemon) -> None:
-    """Install the agent with a separate state directory for this node."""
-    scratch = node.directory / "scratch"
+    """Install the agent with a separate state directory for this node.
+
+    A promotion waits while the file `hold` exists, and writes to it.
+    """
+    scratch, hold = node.directory / "scratch", node.directory.parent / "hold"
     node.agent(
         "Stateful",
+        f'[ "$1" = promote ] && [ -e {hold} ] && echo held >{hold} &&\n'
+        f"    while [ -e {hold} ]; do sleep 0.1; done\n"
         f'HA_RSCTMP={scratch} exec {ROOT}/resource_agents/Stateful "$1"',
     )
 
@@ -272,14 +278,28 @@ def test_cibadmin_supports_the_xpath_of_rabbitmq_cluster(
     assert missing.returncode == 105
 
 
-def test_failed_promoted_instance_is_recovered(nodes: list[LocalDaemon]) -> None:
-    (place,) = promoted(nodes[0])
+def test_recovery_notifies_after_a_failed_demote_and_a_change_of_coordinator(
+    nodes: list[LocalDaemon],
+) -> None:
+    first = nodes[0]
+    journal, hold = (first.directory.parent / each for each in ("journal", "hold"))
+    first.must("wait")
+    journal.write_text("")
+    hold.touch()
+    (place,) = promoted(first)
     broken = _by_name(nodes, place)
-    _role_file(broken).unlink()
 
-    nodes[0].wait("a recovery", lambda: _role_file(broken).exists())
-    nodes[0].wait("one promoted", lambda: len(promoted(nodes[0])) == 1)
-    nodes[0].wait("three instances", lambda: len(roles(nodes[0])) == 3)
+    _role_file(broken).unlink()  # Its monitor fails, and then its demote.
+    first.wait("the promotion", hold.read_text)
+    first.must("cluster", "hand-over")
+    hold.unlink()
+
+    first.wait("post-promote", lambda: journal.read_text().count("post-promote") >= 3)
+    first.must("wait")
+    assert journal.read_text().count("post-demote") == 3
+    assert journal.read_text().count("post-promote") == 3
+    assert _role_file(broken).exists()
+    assert sorted(roles(first).values()) == ["promoted", "unpromoted", "unpromoted"]
 
 
 def test_another_instance_is_promoted_when_the_promoted_node_dies(

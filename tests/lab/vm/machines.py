@@ -10,11 +10,22 @@ import subprocess
 import threading
 from pathlib import Path
 
+import pytest
+
 from scripts.lab.address_observer import socket_in
 from scripts.lab.power_switch import DONE, OFF
 from scripts.lab.rack import NETWORK, Rack, call
 from scripts.lab.waiting import wait_until
 
+_PROGRAMS = ("qemu-system-x86_64", "qemu-img", "debootstrap", "ssh")
+MARKS = [
+    pytest.mark.lab,
+    pytest.mark.long,
+    pytest.mark.skipif(
+        not all(map(shutil.which, _PROGRAMS)),
+        reason="needs qemu-system-x86, qemu-utils, debootstrap and openssh-client",
+    ),
+]
 BASE = "/var/cache/clusterd-vm"
 CLIENT = "n4"
 BOOT_SECONDS = 600.0
@@ -133,7 +144,7 @@ class Hypervisor:
     """Executes the requests of `fence_qemu`. `fenced` has the machines that it cut."""
 
     def __init__(self, rack, machines):
-        self.machines, self.fenced, self.witness = machines, [], rack.hosts[2]
+        self.machines, self.fenced, self.rack = machines, [], rack
         self._server = socket_in(rack.switch_pid, socket.AF_INET, socket.SOCK_STREAM, 0)
         self._server.bind((SWITCH, _FENCE_PORT))
         self._server.listen()
@@ -169,21 +180,22 @@ class Hypervisor:
 
 
 @contextlib.contextmanager
-def virtual_machines(directory, package):
-    """Boot the machines with `package` installed."""
+def virtual_machines(directory, package, numbers=(1, 2, 4)):
+    """Boot these machines, and the rest of n1 to n3 as lab hosts, with `package`."""
     call(Path(__file__).with_name("image.sh"), BASE, package, directory, timeout=1800)
     (directory / "ssh").write_text(_SSH.format(directory=directory))
     with Rack(directory, hosts=3) as rack:
         call(*rack.on_switch, "ip", "link", "set", "br0", "address", "02:0:0:0:0:64")
         call(*rack.on_switch, "ip", "address", "add", f"{SWITCH}/24", "dev", "br0")
-        machines = {e.name: e for e in (Machine(rack, n) for n in (1, 2, 4))}
+        machines = {e.name: e for e in (Machine(rack, n) for n in numbers)}
         with contextlib.closing(Hypervisor(rack, machines)) as hypervisor:
             for each in machines.values():
                 each.power_on()
             shutil.copy(package, rack.shared / "clusterd.deb")
-            hypervisor.witness.power_on()
-            hypervisor.witness.await_boot()
-            hypervisor.witness.run("setsid", "--wait", "sh", "-ec", _INSTALL)
+            for host in (e for e in rack.hosts if e.name not in machines):
+                host.power_on()
+                host.await_boot()
+                host.run("setsid", "--wait", "sh", "-ec", _INSTALL)
             for each in machines.values():
                 each.await_boot()
             yield hypervisor

@@ -2,28 +2,18 @@
 
 import json
 import shlex
-import shutil
 import time
 from itertools import pairwise
 
-import pytest
 import yaml
 
 from scripts.lab.cluster import ROOT
 from scripts.lab.waiting import wait_until
 from tests.lab.debian import clusterd_package
 from tests.lab.howto.page import follow, section
-from tests.lab.vm.machines import CLIENT, virtual_machines
+from tests.lab.vm.machines import CLIENT, MARKS, virtual_machines
 
-PROGRAMS = ("qemu-system-x86_64", "qemu-img", "debootstrap", "ssh")
-pytestmark = [
-    pytest.mark.lab,
-    pytest.mark.long,
-    pytest.mark.skipif(
-        not all(map(shutil.which, PROGRAMS)),
-        reason="needs qemu-system-x86, qemu-utils, debootstrap and openssh-client",
-    ),
-]
+pytestmark = MARKS
 
 TIMEOUT = 900.0
 WATCHDOG_WAIT = 63.0
@@ -45,7 +35,7 @@ class Site:
 
     def __init__(self, hypervisor):
         self.hypervisor, self.hosts = hypervisor, hypervisor.machines
-        self.client, self.witness = self.hosts[CLIENT], hypervisor.witness
+        self.client, self.witness = self.hosts[CLIENT], hypervisor.rack.hosts[2]
         self.servers = [self.hosts["n1"], self.hosts["n2"]]
         self._measured = 0
 

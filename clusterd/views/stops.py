@@ -17,7 +17,10 @@ def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
         return ""
     step = f"clusterctl cleanup {name} --node {node} --override failed-stop"
     if state.format < FAILED_STOP_FORMAT:
-        return f"if the stop cannot succeed, reboot {node}"
+        return (
+            f"if the stop cannot succeed, reboot {node}; or stop it by hand, finalize"
+            f" the upgrade, and run: {step}"
+        )
     return f"if you have stopped it by hand: {step}"
 
 

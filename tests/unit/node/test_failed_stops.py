@@ -76,6 +76,12 @@ def test_override_is_refused(log_format, node, text):
         override(blocked(log_format), node)
 
 
+def test_hint_before_the_finalization_offers_more_than_a_reboot():
+    hint = override_hint(blocked(FAILED_STOP_FORMAT - 1).state(N1), "app", N1)
+
+    assert "finalize the upgrade, and run: clusterctl cleanup app --node n1" in hint
+
+
 def test_address_that_outlasts_a_stop_is_a_problem_until_a_cleanup():
     world, left = running(CLASS_STOP), "address 192.0.2.7 on eth0"
     stopped = AgentExited(run="", status=0, leftovers=(left,))

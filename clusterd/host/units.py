@@ -80,6 +80,8 @@ class UnitFacts:
     """The program through which it runs work that can outlive its processes."""
     scopes: tuple[Path, ...] = ()
     """The cgroups of the scopes that were made for its processes."""
+    has_escaped: bool = False
+    """One of its processes was seen in a cgroup that is not among `cgroups`."""
     appeared: tuple[Path, ...] = ()
     """The cgroups that appeared during its start. Anybody may have made them."""
     is_start_examined: bool = False
@@ -216,6 +218,7 @@ class UnitLease:
                 outside=fields.get("outside", ""),
                 client=fields.get("client", ""),
                 scopes=tuple(map(Path, fields.get("scopes", ()))),
+                has_escaped=fields.get("has_escaped", False),
                 appeared=tuple(map(Path, fields.get("appeared", ()))),
                 is_start_examined=fields.get("is_start_examined", False),
             )

@@ -7,8 +7,9 @@ it is run for the action, and its exit code counts.
 
 CLUSTERD_GUARD is set for exclusive resources. Those stay blocked after a stop (see
 `host.units`), and no process of theirs may outlive it. CLUSTERD_NEEDS_STOP is set if
-killing does not end the resource, and CLUSTERD_KILL_SUFFICES if the operator says that
-it does; see `unit_stop`. CLUSTERD_STOP_WAIVED makes `status` forget a failed stop.
+killing does not end the resource; it is `unit` unless the reason is a setting, storage,
+an address or an interface. CLUSTERD_KILL_SUFFICES is set if the operator says that
+killing does; see `unit_stop`. CLUSTERD_STOP_WAIVED makes `status` forget a failed stop.
 """
 
 import os
@@ -263,15 +264,19 @@ class _Resource:
         self, units: Sequence[Unit], facts: UnitFacts
     ) -> list[ServiceStop]:
         """Return the stops whose commands count, because a successor waits for them."""
-        is_needed = bool(os.environ.get("CLUSTERD_NEEDS_STOP"))
-        if os.environ.get("CLUSTERD_KILL_SUFFICES") or not (
-            is_needed or _is_exclusive()
-        ):
+        need = os.environ.get("CLUSTERD_NEEDS_STOP", "")
+        if os.environ.get("CLUSTERD_KILL_SUFFICES") or not (need or _is_exclusive()):
             for each in units:
                 forget_stop(each.name)
             return []
         return [
-            ServiceStop(self._bus, each, facts, is_needed=is_needed or facts.needs_stop)
+            ServiceStop(
+                self._bus,
+                each,
+                facts,
+                is_needed=bool(need) or facts.needs_stop,
+                has_host_state=need not in ("", "unit"),
+            )
             for each in units
             if each.kind == "service"
         ]

@@ -62,6 +62,7 @@ def observe(
         outside=outside,
         client=client,
         scopes=scopes,
+        has_escaped=known.has_escaped or work.is_outside_of(scopes),
         appeared=tuple(sorted({*known.appeared, *new})),
         is_start_examined=is_over,
     )
@@ -96,6 +97,10 @@ class _Work:
                 yield f"it runs {tool}"
         for group in appeared:
             yield f"{group.name} appeared during its start"
+
+    def is_outside_of(self, scopes: Sequence[Path]) -> bool:
+        """Tell whether a process is neither in its cgroups nor in these scopes."""
+        return any(not any(map(e.is_relative_to, scopes)) for _, e in self._escaped)
 
     def own_scopes(self) -> Iterator[Path]:
         """Yield the scopes that were made for its processes, and may be killed."""

@@ -50,6 +50,8 @@ class _Progress:
     """That start failed or was interrupted, so systemd has skipped `ExecStop=`."""
     unfinished: list[str] | None = None
     """The keys of the commands to repeat; None until the service is down."""
+    interrupted: list[str] = field(default_factory=list)
+    """The keys of the `ExecStop=` commands that timed out or were killed."""
     orphaned: list[str] = field(default_factory=list)
     """Cgroups in which its work may go on, and for which it has no stop command."""
 
@@ -75,15 +77,23 @@ class ServiceStop:
 
     `is_needed`: killing does not end the service, so its commands must succeed.
     Otherwise it is enough that no SIGKILL interrupts them.
+    `has_host_state`: it has storage, an address or an interface, or a configured class.
     """
 
     def __init__(
-        self, bus: "Bus", unit: Unit, facts: UnitFacts, *, is_needed: bool
+        self,
+        bus: "Bus",
+        unit: Unit,
+        facts: UnitFacts,
+        *,
+        is_needed: bool,
+        has_host_state: bool,
     ) -> None:
         self._bus = bus
         self._unit = unit
         self._facts = facts
         self._is_needed = is_needed
+        self._has_host_state = has_host_state
         bus.keep_loaded(unit.name)
         known, began = _read(unit.name), unit.began
         if known is None or began not in (0, known.began):  # 0: it was unloaded.
@@ -98,6 +108,9 @@ class ServiceStop:
         if progress.unfinished is None:
             progress.has_failed_start = self._unit.became_active < self._unit.began
             progress.unfinished = [e.key for e in commands if self._is_unfinished(e)]
+            progress.interrupted = [
+                e.key for e in commands if e.setting == "ExecStop" and e.is_killed
+            ]
             progress.orphaned = self._orphaned()
         due = [each for each in commands if each.key in progress.unfinished]
         for done, each in enumerate(due):
@@ -174,12 +187,23 @@ class ServiceStop:
             return _finds_nothing(errors) or not any(
                 map(is_populated, self._facts.appeared)
             )
+        if command.key in self._progress.interrupted and self._is_killable_daemon():
+            return True  # It was killed with the command, which can no longer reach it.
         has_crashed = not self._progress.was_running
         if _finds_nothing(errors):
             # A script may have had more to do after that call.
             return has_crashed or Path(command.program).name in (*CLIENTS, "systemctl")
         is_ended = has_crashed and not self._has_lost_client()
         return is_ended and command.setting == "ExecStop"
+
+    def _is_killable_daemon(self) -> bool:
+        """Tell whether all of its known work is processes that this stop ends."""
+        unit, facts = self._unit, self._facts
+        if not unit.is_daemon or unit.specific("RemainAfterExit"):
+            return False
+        if self._has_host_state or facts.client or facts.has_escaped:
+            return False
+        return not any(is_populated(e) for e in facts.appeared if e not in facts.scopes)
 
     def _has_lost_client(self) -> bool:
         """Tell whether the end of the main process says nothing about the work."""

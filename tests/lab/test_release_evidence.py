@@ -740,6 +740,43 @@ def test_crashed_service_stops_although_its_stop_command_fails(node, service, si
     assert node.unit(unit, "status").status == 3
 
 
+def _slow_stop(*lines, release="", status=1):
+    return pytest.param(lines, release, status, marks=pytest.mark.long)
+
+
+@pytest.mark.parametrize(
+    ("lines", "release", "status"),
+    [
+        (["ExecStopPost=sync /run"], "", 0),
+        _slow_stop("ExecStart=", "ExecStart=su root -c 'exec sleep 1017'", status=0),
+        _slow_stop(release="stop"),
+        _slow_stop("ExecStopPost=false"),
+        _slow_stop("ExecStopPost=sync /run", "ExecStop=false"),
+        _slow_stop("ExecStartPre=systemd-run true"),
+        _slow_stop("ExecStartPre=ip address add 192.0.2.44/24 dev eth0"),
+    ],
+    ids=["cleanup", "su", "configured", "bad-cleanup", "later", "client", "address"],
+)
+def test_timed_out_stop_command_may_fail_once_its_daemon_is_killed(
+    node, service, lines, release, status
+):
+    unit = service(
+        "TimeoutStopSec=2",
+        "ExecStart=sleep 1017",
+        """ExecStop=sh -c 'pgrep -f "^sleep 1017" && sleep 100'""",
+        *lines,
+    )
+    started = node.unit(unit, "start", release=release)
+    assert (release or started.evidence) == "stop"
+    wait_until("the daemon", lambda: node.count("sleep 1017"))
+
+    result = node.unit(unit, "stop")
+
+    assert result.status == status, result.stderr
+    assert ("failed with exit status 1" in result.stderr) == bool(status)
+    assert node.count("sleep 1017") == 0
+
+
 def test_failed_start_stops_although_its_cleanup_fails(node, service):
     unit = service("Type=oneshot", "ExecStart=false", "ExecStopPost=false")
 

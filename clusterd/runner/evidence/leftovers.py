@@ -29,7 +29,7 @@ from clusterd.runner.evidence.claims import (
 )
 from clusterd.runner.evidence.processes import ProcessFinder, service_processes
 from clusterd.runner.evidence.storage import storage_mounts
-from clusterd.runner.evidence.store import PROCESS, STOPPED_CODES, printable
+from clusterd.runner.evidence.store import PROCESS, STOP, STOPPED_CODES, printable
 from clusterd.runner.loop import Loop
 from clusterd.runner.settings import Settings
 
@@ -140,7 +140,9 @@ class LeftoverCheck:
         with suppress(OSError):
             footprint = self._footprint(request)
             if is_stop and footprint.needs_stop_action:
-                return {"CLUSTERD_NEEDS_STOP": "1"}
+                if footprint.explicit or footprint.objects or footprint.found != STOP:
+                    return {"CLUSTERD_NEEDS_STOP": "1"}
+                return {"CLUSTERD_NEEDS_STOP": "unit"}
             if is_stop and footprint.explicit == PROCESS:
                 return {"CLUSTERD_KILL_SUFFICES": "1"}
         return {}

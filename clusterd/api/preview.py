@@ -10,6 +10,7 @@ from clusterd.api.errors import request_error, require_accepted
 from clusterd.api.plan_view import format_score
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.promotion import promotion_score
 from clusterd.model.reason import Placement
 from clusterd.model.resource import Clone
 from clusterd.model.status import Move
@@ -78,6 +79,12 @@ def state_after_move(
         return after
     clone = state.configuration.top_of(move.resource)
     assert isinstance(clone, Clone), "only clones have roles"
+    own, theirs = (
+        promotion_score(clone, after.status.attributes_on(each)) or 0
+        for each in (move.source, node)
+    )
+    if own <= theirs:
+        return after  # This agent does not favour the promoted instance.
     demoted = [clone.child.name, *instance_primitives(move.source, clone, state)]
     promoted = [clone.child.name, *instance_primitives(node, clone, after)]
     swaps: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}

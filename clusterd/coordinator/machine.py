@@ -251,7 +251,9 @@ class CoordinatorMachine:
             self._dirty = True
             return self._advance(context)
         transition = self._remotes.main_planned(transition, context.state)
-        delivered = self._pre_notifications.already_delivered(transition)
+        delivered = self._pre_notifications.already_delivered(
+            transition, self._planned_with.status
+        )
         if self._dirty:
             transition = self._still_valid(transition, context)
         committed = self._rollouts.adopt(transition, context.state, context.wall)

@@ -17,7 +17,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, history_name
 from clusterd.model.replicas import numbered_name
 from clusterd.model.result import OperationResult
-from clusterd.model.status import Operation, OwedNotification
+from clusterd.model.status import Operation, OwedNotification, Status
 from clusterd.model.transition import Action, ActionKind, Transition
 from clusterd.state.command import Command, Intend
 from clusterd.state.notifications import Owed, owed_after
@@ -59,8 +59,15 @@ class PreNotifications:
                     notification, operation_id="", session=0, transition=""
                 )
 
-    def already_delivered(self, transition: Transition) -> list[Action]:
-        """Return the repeated notify actions, and forget all other deliveries."""
+    def already_delivered(self, transition: Transition, status: Status) -> list[Action]:
+        """Return the repeated notify actions of a plan that was made from `status`.
+
+        The other deliveries are forgotten, except those of a clone with a pending
+        operation: the plan has only postponed its changes.
+        """
+        if not self._delivered:
+            return []
+        busy = {e.clone for each in status.history.values() for e in each.pending}
         found = {
             (each.node, each.instance): each
             for each in transition.actions
@@ -68,7 +75,11 @@ class PreNotifications:
             and each.instance is not None
             and self._delivered.get((each.node, each.instance)) == each.operation
         }
-        self._delivered = {key: self._delivered[key] for key in found}
+        self._delivered = {
+            key: each
+            for key, each in self._delivered.items()
+            if key in found or each.clone in busy
+        }
         return list(found.values())
 
     def _forget_all(self, instance: InstanceName) -> None:

@@ -157,7 +157,8 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
     resources = [
         each for each in _flatten(document["resources"]) if is_selected(each["name"])
     ]
-    kept = {each["name"] for each in resources} | {each["name"] for each in nodes}
+    kept = {each["name"] for each in (*_flatten(resources), *nodes)}
+    kept |= {each.partition(":")[0] for each in kept}  # The primitives of instances.
     return {
         **document,
         "nodes": nodes,

@@ -5,7 +5,7 @@ from dataclasses import replace
 from clusterd.coordinator.notifications import PreNotifications
 from clusterd.model.names import InstanceName
 from clusterd.model.result import ExitCode
-from clusterd.model.status import Operation
+from clusterd.model.status import Operation, Status
 from clusterd.model.transition import Action, ActionKind, Transition
 from tests.unit.state.log import N1, N2, a_result
 
@@ -48,17 +48,17 @@ def test_delivered_notification_is_not_repeated_even_if_the_agent_failed() -> No
     notifications = PreNotifications()
     deliver(notifications, ExitCode.UNIMPLEMENTED)
 
-    (known,) = notifications.already_delivered(a_plan(ANNOUNCED))
+    (known,) = notifications.already_delivered(a_plan(ANNOUNCED), Status())
 
     assert known.number == 1
-    assert notifications.already_delivered(a_plan(ANNOUNCED)) != []
+    assert notifications.already_delivered(a_plan(ANNOUNCED), Status()) != []
 
 
 def test_pending_notification_does_not_count_as_delivered() -> None:
     notifications = PreNotifications()
     notifications.record_dispatch(replace(ANNOUNCED, operation_id="7.1"))
 
-    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED), Status()) == []
 
 
 def test_notification_with_different_content_is_sent() -> None:
@@ -66,8 +66,8 @@ def test_notification_with_different_content_is_sent() -> None:
     deliver(notifications)
     other = replace(ANNOUNCED, meta={**ANNOUNCED.meta, "notify_promote_uname": "n3"})
 
-    assert notifications.already_delivered(a_plan(other)) == []
-    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(other), Status()) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED), Status()) == []
 
 
 def test_notifications_are_sent_again_after_an_instance_changed() -> None:
@@ -76,4 +76,4 @@ def test_notifications_are_sent_again_after_an_instance_changed() -> None:
 
     notifications.record_dispatch(PROMOTE)
 
-    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED), Status()) == []

@@ -267,6 +267,8 @@ class World:
         """The capabilities of fence agents; missing ones get the defaults."""
         self.watch: Callable[[], None] = lambda: None
         self.on_effect: Callable[[NodeName, Effect], None] = lambda _name, _effect: None
+        self.slow_plans: list[tuple[NodeName, Input]] | None = None
+        """If set, it collects the planner's responses, which the test then feeds."""
         self._tickets = count(1)
         self._queue: deque[tuple[NodeName, Input]] = deque()
 
@@ -541,7 +543,8 @@ class World:
                 computer.view = effect
             case RequestPlan(correlation_id=correlation_id, state=state):
                 planned = Planned(correlation_id=correlation_id, transition=plan(state))
-                self._queue.append((name, planned))
+                queue = self._queue if self.slow_plans is None else self.slow_plans
+                queue.append((name, planned))
             case RunAgent():
                 exited = computer.run(effect, self._wall(name))
                 if (

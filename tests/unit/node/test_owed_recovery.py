@@ -1,16 +1,29 @@
 """A recovery is completed although its plan or its coordinator is replaced."""
 
+import random
+
 import pytest
 
+from clusterd.api.change import Author
+from clusterd.api.handlers.resources import move
+from clusterd.api.preview import (
+    require_stable_move,
+    simulate_commands,
+    state_after_move,
+)
+from clusterd.cli.commands.status import filter_status
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited, Noticed
+from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import LeadershipRequested
-from clusterd.state.command import CleanUp, SetHold
+from clusterd.policy.plan import plan
+from clusterd.state.command import CleanUp, SetAttributes, SetHold
 from clusterd.state.formats import FORMAT, FORMAT_4
+from tests.unit.node import pairs
 from tests.unit.node.configured import apply
-from tests.unit.node.harness import N1, N2, N3, SPARSE, three
+from tests.unit.node.harness import N1, N2, N3, SPARSE, WALL, three
 from tests.unit.node.test_promotions import (
     power_off,
     primaries,
@@ -175,6 +188,58 @@ def test_dependent_waits_for_the_post_notifications_of_an_earlier_plan(disturb):
     assert site.world.state(N3).status.notifications == ()
 
 
+@pytest.mark.parametrize("seed", range(4))
+def test_two_clones_do_not_keep_repeating_their_pre_notifications(seed):
+    second = "clones: {pgs: {resource: pg, promotable: true, notify: true}, "
+    text = SITE.replace("  ip:", "  pg: {agent: test:Echo}\n  ip:")
+    world = Site(text.replace("clones: {", second)).world
+    rate(world, n1=-1, n2=-1, n3=-1)
+    sent = []
+
+    def record(node, run):
+        if isinstance(run, RunAgent) and run.action == "notify":
+            sent.append((node, run.run))
+
+    world.on_effect = record
+    for each in world.computers.values():
+        each.hanging.add("notify")
+    rate(world, n3=300)
+    score = AttributeChange(
+        node=N3, name="master-pg", kind=AttributeKind.PERMANENT, value="1"
+    )
+    world.request(N3, SetAttributes(changes=(score,)))
+    world.run(2.0)
+
+    world.slow_plans, answered, rng = [], set(), random.Random(seed)
+    for _ in range(80):  # Results and plans arrive in any order.
+        runs = [each for each in sent if each not in answered]
+        if world.slow_plans and (not runs or rng.random() < 0.5):
+            world.feed(*world.slow_plans.pop(0))
+        elif runs:
+            node, run = rng.choice(runs)
+            answered.add((node, run))
+            world.feed(node, world.computers[node].results[run])
+        world.run(0.02)
+
+    assert len(world.computers[N3].promoted) == 2
+    assert len(sent) == 12
+
+
+@pytest.mark.parametrize("targets", [(N2, N1), (N3, N2), (N2, N3)])
+def test_preview_allows_each_move_that_lasts_with_constant_scores(targets):
+    world, node = Site().world, targets[1]
+    request_move(world, targets[0])
+    change = move(world.state(N3), Author("ann", WALL), resource="dbs", node=node)
+    state = simulate_commands(world.state(N3), change.commands)
+    wanted, view = change.commands[0].move, {"has_quorum": True, "now_wall": WALL}
+
+    moved = state_after_move(wanted, node, plan(state.view(**view)), state)
+
+    require_stable_move(wanted, node, plan(moved.view(**view)), state)
+    request_move(world, node)
+    assert primaries(world) == [node]
+
+
 def test_slow_start_of_a_replica_does_not_delay_the_recovery_of_a_dependent():
     site = Site()
     site.hold("n2 start")
@@ -266,6 +331,10 @@ def test_failed_notification_is_reported_without_a_recovery(end):
 
     problem = problems(site.world)["notification-failed"]
     assert problem["text"] == "the post-promote notification of db failed on n3"
+    for name in ("dbs", "db"):
+        assert (
+            problem in filter_status(pairs.status(site.world, N1), [name])["problems"]
+        )
     state = site.world.state(N3)
     (event,) = (each for each in state.history if each.kind == "notification-failed")
     assert event.cause == problem["cause"] == "cannot follow n2"

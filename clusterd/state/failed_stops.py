@@ -69,9 +69,11 @@ def _waive_stops(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply
         new = state.status.of(old.node, name)
         if new is None and state.configuration.top_of(name) is not None:
             new = NodeHistory(node=old.node, instance=old.instance)
-        if new is None or not new.needs_probe:
+        if new is not None and not new.needs_probe:
             continue
-        status = state.status.with_history(replace(new, is_stop_waived=True))
+        status = state.status
+        if new is not None:
+            status = status.with_history(replace(new, is_stop_waived=True))
         event = entry(
             "cleanup",
             f"failed stop of {name} on {old.node} overridden",

@@ -6,7 +6,11 @@ from clusterd.model.activity import PROMOTED_CODES, is_known_unpromoted, may_be_
 from clusterd.model.agent import RELOAD
 from clusterd.model.backoff import has_failed_stop, is_ended_by_demote, is_refused_probe
 from clusterd.model.exclusive import activating_operation
-from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT, OWED_RECOVERY_FORMAT
+from clusterd.model.format_changes import (
+    FAILED_STOP_FORMAT,
+    MONITOR_EVIDENCE_FORMAT,
+    OWED_RECOVERY_FORMAT,
+)
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Suspension
@@ -386,7 +390,10 @@ def _append_result(
         text = f"{result.operation} of {result.instance} failed on {result.node}"
         cause = result.reason or f"exit {result.code.value}"
         if _is_found_killed(result):
-            cause += "; not counted, because it was killed or its node was reset"
+            why = "it was killed or its node was reset"
+            if state.format >= FAILED_STOP_FORMAT:
+                why = "it follows a kill, a reset or a failed stop"
+            cause += f"; not counted, because {why}"
     operation = "reload" if kind == "reloaded" else result.operation
     pending = _pending(history, result)
     event = entry(

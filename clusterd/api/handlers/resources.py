@@ -277,7 +277,10 @@ def cleanup(
         clean = replace(clean, waives_stops=True)
     what = resource or "all resources"
     where = f" on {node}" if node else ""
-    return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
+    summary = f"failures of {what}{where} cleared"
+    if clean.waives_stops:
+        summary += "; its failed stop is overridden"
+    return Change(commands=(clean,), summary=(summary,))
 
 
 def _check_stop_override(

@@ -172,6 +172,8 @@ def move(
         if promoted := _promoted_on(session, resource):
             return f"{resource} is promoted on {', '.join(promoted)}"
         top = find_top_level(session.status(), resource)
+        if top is not None and top["state"] == "blocked":
+            return f"{top['name']} is blocked, and may still be running"
         if top is None or not top["nodes"]:
             return f"{resource} is not running"
         return f"{top['name']} is {top['state']} on {', '.join(top['nodes'])}"

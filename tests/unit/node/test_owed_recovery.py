@@ -210,7 +210,7 @@ def test_two_clones_do_not_keep_repeating_their_pre_notifications(seed):
     world.request(N3, SetAttributes(changes=(score,)))
     world.run(2.0)
 
-    world.slow_plans, answered, rng = [], set(), random.Random(seed)
+    world.slow_plans, answered, rng = [], set(), random.Random(seed)  # noqa: S311
     for _ in range(80):  # Results and plans arrive in any order.
         runs = [each for each in sent if each not in answered]
         if world.slow_plans and (not runs or rng.random() < 0.5):

@@ -13,6 +13,7 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
+from secrets import token_hex
 from typing import Self
 
 from scripts.lab.host import LabError, Machine
@@ -142,7 +143,8 @@ class Rack:
         self.devices: list[str] = []
         if (root := cgroup2_root()) is None:
             raise LabError("hosts with systemd need cgroup v2")
-        self.cgroup = root / f"clusterd-matrix-{os.getpid()}-{directory.name}"
+        # Not the process ID: runs in different PID namespaces have the same one.
+        self.cgroup = root / f"clusterd-rack-{token_hex(4)}-{directory.name}"
         self.hosts = [Host(self, number) for number in range(1, hosts + 1)]
         self._cleanup = contextlib.ExitStack()
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from pathlib import Path
+from secrets import token_hex
 from tempfile import TemporaryDirectory
 
 import pytest
@@ -42,7 +43,7 @@ def container(tmp_path: Path, runtime: str) -> Iterator[Resource]:
         directory=tmp_path / "run",
         parameters={
             "image": IMAGE,
-            "name": f"clusterd-test-{os.getpid()}",
+            "name": f"clusterd-test-{token_hex(4)}",
             "command": "sleep 600",
             "options": LIMITS,
             "engine_options": runtime,

@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from secrets import token_hex
 
 import pytest
 
@@ -345,7 +346,7 @@ MEMORY = Path("/sys/fs/cgroup/memory")
 @pytest.mark.smoke
 @pytest.mark.parallel  # The kernel log has the PIDs of the initial PID namespace.
 def test_monitor_reports_an_oom_kill(daemon: Resource, tmp_path: Path) -> None:
-    group = MEMORY / f"clusterd-{os.getpid()}"
+    group = MEMORY / f"clusterd-{token_hex(4)}"
     group.mkdir()
     (group / "memory.limit_in_bytes").write_text("30000000")
     go = tmp_path / "go"

@@ -11,6 +11,7 @@ import tempfile
 import time
 from contextlib import suppress
 from pathlib import Path
+from secrets import token_hex
 from statistics import median
 
 from clusterd.host.cgroups import cgroup_mount_point
@@ -28,7 +29,7 @@ AGENT = "setsid sleep 600 >/dev/null 2>&1 &"
 
 def main():
     """Measure in new namespaces, which take all processes with them at the end."""
-    cgroups = cgroup_mount_point() / f"clusterd-bench-{os.getpid()}"
+    cgroups = cgroup_mount_point() / f"clusterd-bench-{token_hex(4)}"
     cgroups.mkdir()
     unshare = ("unshare", "--pid", "--net", "--fork", "--kill-child", "--mount-proc")
     try:

@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from secrets import token_hex
 from types import TracebackType
 from typing import Any, Self
 
@@ -196,7 +197,7 @@ def own_cgroups() -> Iterator[Path]:
     roots = [Path(mount[1]) for mount in mounts if mount[2] == "cgroup2"]
     if not roots:
         pytest.skip("no cgroup2 here")
-    directory = roots[0] / f"clusterd-test-{os.getpid()}"
+    directory = roots[0] / f"clusterd-test-{token_hex(4)}"
     try:
         directory.mkdir()
     except OSError as error:

@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import sys
+from secrets import token_hex
 
 import pytest
 
@@ -75,7 +76,7 @@ def service(node, script):
 @pytest.fixture
 def cgroups():
     """Yield a cgroup tree in which `WEB` and `CLONE:1` each have a process."""
-    root = cgroup_mount_point() / f"clusterd-test-{os.getpid()}"
+    root = cgroup_mount_point() / f"clusterd-test-{token_hex(4)}"
     with contextlib.ExitStack() as stack:
         root.mkdir()
         stack.callback(root.rmdir)

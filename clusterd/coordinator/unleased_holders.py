@@ -2,7 +2,7 @@
 
 No lease removes these resources from a node that is evicted although it is heard. They
 start nowhere else until it is readmitted with them, has stopped them
-(`node.isolation`), or has gone silent.
+(`no_quorum.isolation`), or has gone silent.
 See docs/decisions/node-isolated-start.md.
 """
 

@@ -144,7 +144,7 @@ class RenewAck:
     view: int = 0
     """The index of the last view that it sent this member; 0 if it is not its relay."""
     has_diverged: bool = False
-    """The requester's log has diverged from the sender's (`node.divergence`)."""
+    """The requester's log has diverged from the sender's (`no_quorum.divergence`)."""
 
 
 LinkMessage: TypeAlias = Renew | RenewAck

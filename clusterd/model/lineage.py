@@ -1,7 +1,7 @@
 """The lineage of a Raft log: the takeovers that replaced it without a quorum.
 
 Raft assumes that committed logs never differ. A takeover can break that, so members
-compare their lineages (`node.divergence`).
+compare their lineages (`no_quorum.divergence`).
 """
 
 from dataclasses import dataclass

@@ -247,7 +247,7 @@ class LeaseHolder:
     ) -> list[HoldLease]:
         """Extend the lease from the voters' acknowledgements.
 
-        `alone`: its own acknowledgement is enough for safety (`node.pair`).
+        `alone`: its own acknowledgement is enough for safety (`no_quorum.pair`).
         An expired lease is extended only if the guard has frozen the resources; the
         guard enforces the same rule.
         """

@@ -34,12 +34,10 @@ from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
-from clusterd.node import fencing
 from clusterd.node.address_book import AddressBook
 from clusterd.node.catch_up import CatchUp
 from clusterd.node.codec import Codec
 from clusterd.node.dampening import Dampening
-from clusterd.node.divergence import DivergenceWatch, has_diverged
 from clusterd.node.effects import (
     CallFenceAgent,
     CallTiebreaker,
@@ -56,7 +54,7 @@ from clusterd.node.effects import (
     link_effects,
 )
 from clusterd.node.facts import Facts
-from clusterd.node.fencing import FencingDriver
+from clusterd.node.fencing import FencingDriver, FencingOutput
 from clusterd.node.helper_watch import PlannerWatch
 from clusterd.node.inputs import (
     Batch,
@@ -92,9 +90,12 @@ from clusterd.node.inputs import (
     VoterLinkChanged,
     VoterReceived,
 )
-from clusterd.node.isolation import Isolation
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
-from clusterd.node.pair import Pair, PairOutput
+from clusterd.node.no_quorum.divergence import DivergenceWatch, has_diverged
+from clusterd.node.no_quorum.isolation import Isolation, is_private_plan
+from clusterd.node.no_quorum.pair import Pair, PairOutput
+from clusterd.node.no_quorum.recovery import recover
+from clusterd.node.no_quorum.silence import Silence
 from clusterd.node.proposer import PendingProposals, Proposer
 from clusterd.node.quorum_check import check_quorum_after
 from clusterd.node.raft_driver import (
@@ -105,7 +106,6 @@ from clusterd.node.raft_driver import (
     WriteTimer,
     heartbeat_ticks,
 )
-from clusterd.node.recovery import HAS_QUORUM, without_others
 from clusterd.node.remote.relay import Relay
 from clusterd.node.resource_host import ResourceHost
 from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
@@ -119,12 +119,9 @@ from clusterd.safety.lease import lease_base
 from clusterd.state.command import (
     ChangeSessions,
     EndFencing,
-    Release,
     ReportProxy,
     SetAttributes,
-    SetTiebreaker,
     SetVote,
-    StartFencing,
     single_commands,
 )
 from clusterd.state.replicated import Replicated
@@ -195,10 +192,15 @@ class NodeMachine:
         self._coordinator = CoordinatorMachine(settings.name)
         self._planner = PlannerWatch()
         self._fencing = FencingDriver(rng)
+        self._silence = Silence(self._membership.peers, now)
         self._pair = self._PAIR(
-            settings, self._driver, self._state_machine, self._membership, rng, now
+            settings,
+            self._driver,
+            self._state_machine,
+            self._membership,
+            self._silence,
+            rng,
         )
-        self._takeover = self._pair.takeover
         self._divergence = DivergenceWatch()
         self._fence_agents: frozenset[AgentName] = frozenset()
         self._proposer = Proposer(
@@ -215,7 +217,7 @@ class NodeMachine:
         )
         self._isolation = self._ISOLATION(
             self._host,
-            self._pair.silence,
+            self._silence,
             self._context,
             self._proposer.submit_report,
             settings.instance,
@@ -322,7 +324,7 @@ class NodeMachine:
             broken_links=self._membership.broken_links(now),
             longest_gap=self._membership.longest_gap.value(now),
             longest_write=self._write_timer.longest.value(now),
-            takeover=self._takeover.view(context),
+            takeover=self._pair.view(context),
             tiebreaker=self._pair.tiebreaker_reports(context),
             isolated=self._isolation.state,
         )
@@ -508,11 +510,10 @@ class NodeMachine:
             ):
                 self._host.on_guard(event)
                 return self._renew_lease()
-            case Planned() | PlanFailed() if event.correlation_id < 0:
+            case Planned() | PlanFailed() if is_private_plan(event):
                 return self._isolation.on_plan(event)
             case TiebreakerAnswered():
-                outputs = self._pair.on_tiebreaker(event, self._context())
-                return [*self._route_pair_effects(outputs), *self._take_over_by_claim()]
+                return self._route(self._pair.on_tiebreaker(event, self._context()))
             case StopRequested():
                 self._pair.begin_stop(self._now)
                 self._isolation.begin_stop()
@@ -528,15 +529,14 @@ class NodeMachine:
             case PlanFailed():
                 return self._on_plan_failed(event)
             case FenceAgentAnswered(run=run, answer=answer):
-                context = self._context()
-                is_racing = self._takeover.is_active and not self._driver.leader
-                caller = self._takeover if is_racing else self._fencing
-                results = caller.on_agent_result(run, answer, context)
-                effects = self._route_fencing_effects(results)
-                return [*effects, *self._run_two_node_takeover()]
+                context = self._context()  # Each fencer ignores the other's runs.
+                return [
+                    *self._route(self._fencing.on_agent_result(run, answer, context)),
+                    *self._route(self._pair.on_fence_result(run, answer, context)),
+                ]
             case FenceAgentsDescribed(traits=traits):
                 self._fencing.set_traits(traits)
-                self._takeover.set_traits(traits)
+                self._pair.set_traits(traits)
                 return self._run_fencing()
             case ClientRequest():
                 return self._handle_client_request(event)
@@ -603,9 +603,7 @@ class NodeMachine:
         context = replace(context, awaiting_unfencing=awaiting)
         if (changes := self._remote_sweep.due_changes(context, members)) is not None:
             self._proposer.submit_coordinator_command(changes, self._now)
-        return self._route_fencing_effects(
-            self._fencing.examine_remotes(context, members)
-        )
+        return self._route(self._fencing.examine_remotes(context, members))
 
     def _on_link_message(self, sender: NodeName, message: LinkMessage) -> list[Effect]:
         intercepted = self._divergence.intercept(
@@ -671,18 +669,16 @@ class NodeMachine:
             effects.extend(self._run_fencing())
             if self.state.remotes or self._remote_sweep.deadline() is not None:
                 effects.extend(self._sweep_remotes())
-        elif not self._driver.leader or self._takeover.is_active:
-            effects.extend(self._run_two_node_takeover())
-        self._pair.silence.note_running(self._now)
+        else:
+            effects.extend(self._route(self._pair.take_over(self._context())))
+        self._silence.note_running(self._now)
         if self._pair.is_needed:
             due = self._pair.tick(
                 self._context(),
                 has_quorum=self._is_current(),
                 is_coordinator=self._coordinator.is_in_charge,
             )
-            effects.extend(
-                [*self._route_pair_effects(due), *self._take_over_by_claim()]
-            )
+            effects.extend(self._route(due))
         effects.extend(self._update_isolation())
         for stable in self._dampening.pop_due(self._now):
             if not self._isolation.take_attributes(stable):
@@ -719,17 +715,8 @@ class NodeMachine:
                 accepted = Accepted(index=self.state.index)
                 return [Respond(correlation_id=correlation_id, reply=accepted)]
             command = at_once
-        is_for_takeover = isinstance(command, Release) or self._takeover.is_active
-        if (
-            isinstance(command, Release | StartFencing)
-            and is_for_takeover
-            and not self._driver.leader
-        ):
-            confirmation = self._takeover.submit(command, self._context())
-            return [
-                *self._run_two_node_takeover(),
-                Respond(correlation_id=correlation_id, reply=confirmation),
-            ]
+        if (taken := self._pair.handle_request(request, self._context())) is not None:
+            return self._route(taken)
         return self._proposer.submit_request(
             replace(request, command=command), self._now
         )
@@ -939,7 +926,10 @@ class NodeMachine:
     ) -> list[Effect]:
         """Handle an operator request that does not go through the log."""
         if isinstance(event, RecoveryRequested):
-            return self._recover_alone(event)
+            has_leader = self._live_leader(self._now) is not None
+            return self._route(
+                recover(event, self._driver, self._context(), has_leader=has_leader)
+            )
         if isinstance(event, LeadershipRequested):
             self._driver.request_leadership()
             return []
@@ -975,60 +965,21 @@ class NodeMachine:
         targets = [m.name for m in state.full_members if state.fencing_of(m.name)]
         if targets == [self.settings.name]:
             self._driver.transfer_leadership()  # Let another node fence this one.
-        return self._route_fencing_effects(
-            self._fencing.reconcile(self._context(), self._leader_term)
-        )
+        return self._route(self._fencing.reconcile(self._context(), self._leader_term))
 
-    def _run_two_node_takeover(self) -> list[Effect]:
-        """In a two-node cluster, fence the lost partner and continue alone."""
-        effects = self._route_fencing_effects(self._takeover.reconcile(self._context()))
-        return [*effects, *self._continue_alone(self._takeover.outcome)]
-
-    def _take_over_by_claim(self) -> list[Effect]:
-        return self._continue_alone(self._pair.take_over_by_claim(self._context()))
-
-    def _continue_alone(self, state: Replicated | None) -> list[Effect]:
-        if state is None:
-            return []
-        return self._process_raft_output(self._driver.force_single_voter(state))
-
-    def _route_pair_effects(self, wanted: Iterator[PairOutput]) -> list[Effect]:
+    def _route(self, wanted: Iterator[FencingOutput | PairOutput]) -> list[Effect]:
+        """Act on each output of the fencer or of `no_quorum` before it resumes."""
         effects: list[Effect] = []
         for each in wanted:
             match each:
-                case CallTiebreaker():
+                case CallFenceAgent() | KillFenceAgent() | CallTiebreaker() | Respond():
                     effects.append(each)
                 case Note():
                     effects.append(LogNote(note=each))
+                case RaftOutput():
+                    effects.extend(self._process_raft_output(each))
                 case SetVote():
                     self._proposer.submit_report(each, self._now)
-                case SetTiebreaker():
-                    self._proposer.submit_coordinator_command(each, self._now)
-        return effects
-
-    def _recover_alone(self, request: RecoveryRequested) -> list[Effect]:
-        """Become a single-node cluster, based on this node's whole log."""
-        if self._live_leader(self._now) is not None:
-            return [Respond(correlation_id=request.correlation_id, reply=HAS_QUORUM)]
-        newest, name = self._driver.preview_log(), self.settings.name
-        state = without_others(newest, name, request.author, self._wall)
-        effects = self._continue_alone(state)
-        accepted = Accepted(index=state.index)
-        return [
-            *effects,
-            Respond(correlation_id=request.correlation_id, reply=accepted),
-        ]
-
-    def _route_fencing_effects(
-        self, wanted: Iterator[fencing.FencingOutput]
-    ) -> list[Effect]:
-        effects: list[Effect] = []
-        for each in wanted:
-            match each:
-                case CallFenceAgent() | KillFenceAgent():
-                    effects.append(each)
-                case Note():
-                    effects.append(LogNote(note=each))
                 case _:
                     self._proposer.submit_coordinator_command(each, self._now)
         return effects

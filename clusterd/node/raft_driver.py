@@ -20,7 +20,6 @@ from clusterd.model.lineage import with_takeover
 from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft
-from clusterd.node.recovery import TERM_GAP
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import Applied, Conversion, StateMachine
 from clusterd.raft.conf_change import (
@@ -161,6 +160,8 @@ IDLE_SNAPSHOT_DIVISOR = 10
 """That needs only `snapshot_every` divided by this many entries."""
 MAX_PROMOTION_LAG = 100
 """A learner within this many entries of the commit index becomes a voter."""
+TERM_GAP = 1000
+"""Terms to skip: the lost members may have held elections without this node."""
 
 RaftFactory = Callable[[Restored], RaftMachine]
 
@@ -427,10 +428,8 @@ class RaftDriver:
     def force_single_voter(self, state: Replicated) -> RaftOutput:
         """Become the only voter and replace the whole log with `state`.
 
-        Allowed only after the other of two voters was fenced (`node.two_node`), or when
-        an operator declares all others permanently lost (`node.recovery`). Later writes
-        are ordered after this one, so nothing waits for it, and `saved` does not
-        advance until one of them completes.
+        Only `node.no_quorum` may call this. Later writes are ordered after this one, so
+        nothing waits for it, and `saved` does not advance until one of them completes.
         """
         index = state.index
         term = self._raft.term + TERM_GAP

@@ -277,7 +277,7 @@ class ResourceHost:
         state: Replicated,
         must_wait: Callable[[Operation], bool] | None = None,
     ) -> list[Effect]:
-        """Do that for the operations of a private state (`node.isolation`)."""
+        """Do that for the operations of a private state (`no_quorum.isolation`)."""
         has_files = self._files.is_open(state)
 
         def waits(operation: Operation) -> bool:

@@ -242,8 +242,8 @@ MUTANTS: Final = {
     "disk-lies": Product(disk=DiskBehavior(slowest=0.5, lies=True)),
     "disk-tears": Product(disk=DiskBehavior(slowest=0.5, tears=True), theme=Theme.LOG),
     # Two nodes without a witness.
-    "goes-on-with-an-old-log": _of_two(node.GoesOnWithAnOldLog),
-    "goes-on-unproven": _of_two(node.GoesOnUnproven),
+    "goes-on-with-an-old-log": _of_two(pair.GoesOnWithAnOldLog),
+    "goes-on-unproven": _of_two(pair.GoesOnUnproven),
     # Remote members.
     "waits-for-cluster-lease": _with_remotes(
         Product(build=remote.WaitsForClusterLease)

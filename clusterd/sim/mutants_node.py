@@ -9,7 +9,7 @@ from clusterd.coordinator.membership import Context
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.membership.heartbeat import Renew, RenewAck
-from clusterd.model.membership import MemberState, Proof
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.resource import Release as ReleaseClass
@@ -26,8 +26,9 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.lease import exclusive_on
 from clusterd.node.machine import NodeMachine
+from clusterd.node.no_quorum.pair import PairOutput
 from clusterd.safety.timing import Timing
-from clusterd.state.command import Admit, Release, StartFencing
+from clusterd.state.command import Admit, StartFencing
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.reply import Accepted
 
@@ -318,10 +319,12 @@ class EvictsTooEarly(NodeMachine):
 class FencesTheWrongNode(NodeMachine):
     """The coordinator fences a healthy node instead of the lost one."""
 
-    def _route_fencing_effects(self, wanted: Iterator[FencingOutput]) -> list[Effect]:
-        return super()._route_fencing_effects(map(self._mistaken, wanted))
+    def _route(self, wanted: Iterator[FencingOutput | PairOutput]) -> list[Effect]:
+        return super()._route(map(self._mistaken, wanted))
 
-    def _mistaken(self, output: FencingOutput) -> FencingOutput:
+    def _mistaken(
+        self, output: FencingOutput | PairOutput
+    ) -> FencingOutput | PairOutput:
         if isinstance(output, StartFencing):
             for each in self.state.members:
                 if each.name not in (output.target, self.settings.name):
@@ -340,29 +343,6 @@ class GivesUpAtItsStart(NodeMachine):
             session = self._membership.session
             end = HoldLease(until=now - 1.0, session=session, exclusive=held)
             effects = [*effects, end]
-        return effects
-
-
-class GoesOnWithAnOldLog(NodeMachine):
-    """A restarted node of two takes over without having synced with a leader."""
-
-    def start(self, now: float, wall: float) -> list[Effect]:
-        """Mark the log as in sync."""
-        self._driver._has_been_in_sync = True  # noqa: SLF001  # The bug.
-        return super().start(now, wall)
-
-
-class GoesOnUnproven(NodeMachine):
-    """A node of two treats silence as proof that its partner is off."""
-
-    def _run_two_node_takeover(self) -> list[Effect]:
-        effects = super()._run_two_node_takeover()
-        for each in self.state.members:
-            if self._takeover.is_active and each.name != self.settings.name:
-                release = Release(
-                    node=each.name, session=each.session, proof=Proof.CONFIRMED
-                )
-                self._takeover.submit(release, self._context())
         return effects
 
 

@@ -5,15 +5,41 @@ from dataclasses import replace
 from typing import ClassVar
 
 from clusterd.coordinator.membership import Context
+from clusterd.model.membership import Proof
 from clusterd.model.result import ExitCode
 from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.node.effects import Effect
 from clusterd.node.inputs import TiebreakerAnswered
-from clusterd.node.isolation import Isolation
 from clusterd.node.machine import NodeMachine
-from clusterd.node.pair import Pair
-from clusterd.node.tiebreaker import TiebreakerOutput
-from clusterd.state.command import SetTiebreaker
+from clusterd.node.no_quorum.isolation import Isolation
+from clusterd.node.no_quorum.pair import Pair, PairOutput
+from clusterd.state.command import Release, SetTiebreaker
+
+
+class GoesOnWithAnOldLog(NodeMachine):
+    """A restarted node of two takes over without having synced with a leader."""
+
+    def start(self, now: float, wall: float) -> list[Effect]:
+        """Mark the log as in sync."""
+        self._driver._has_been_in_sync = True  # noqa: SLF001  # The bug.
+        return super().start(now, wall)
+
+
+class _GoesOnUnproven(Pair):
+    def take_over(self, context: Context) -> Iterator[PairOutput]:
+        yield from super().take_over(context)
+        for each in context.state.members:
+            if self._takeover.is_active and each.name != context.node:
+                release = Release(
+                    node=each.name, session=each.session, proof=Proof.CONFIRMED
+                )
+                self._takeover.submit(release, context)
+
+
+class GoesOnUnproven(NodeMachine):
+    """A node of two treats silence as proof that its partner is off."""
+
+    _PAIR: ClassVar[type[Pair]] = _GoesOnUnproven
 
 
 class _NeedsItsPartner(Pair):
@@ -66,7 +92,7 @@ class RenewsDespiteTiebreaker(NodeMachine):
 class _AssumesItsClaim(Pair):
     def on_tiebreaker(
         self, answer: TiebreakerAnswered, context: Context
-    ) -> Iterator[TiebreakerOutput]:
+    ) -> Iterator[PairOutput]:
         current = context.state.tiebreaker
         if current and current.is_armed and answer.status == ExitCode.PROMOTED.value:
             answer = replace(answer, status=ExitCode.SUCCESS.value)
@@ -82,7 +108,7 @@ class AssumesItsClaim(NodeMachine):
 class _ArmsUntested(Pair):
     def on_tiebreaker(
         self, answer: TiebreakerAnswered, context: Context
-    ) -> Iterator[TiebreakerOutput]:
+    ) -> Iterator[PairOutput]:
         for each in super().on_tiebreaker(answer, context):
             made = each.round if isinstance(each, SetTiebreaker) else None
             is_new = isinstance(made, TiebreakerRound) and len(made.voters) == 2

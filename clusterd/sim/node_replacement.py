@@ -8,8 +8,7 @@ from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import RecoveryRequested, ReleaseRequested
-from clusterd.node.raft_driver import saved_position
-from clusterd.node.recovery import TERM_GAP
+from clusterd.node.raft_driver import TERM_GAP, saved_position
 from clusterd.raft.machine import Restored
 from clusterd.sim.bootstrap import join_command, token
 from clusterd.sim.checkers import InvariantError

@@ -135,7 +135,7 @@ RECOVER_HINT = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeoverView:
-    """What one of two nodes does about its silent partner (`node.two_node`)."""
+    """What one of two nodes does about its silent partner (`no_quorum.takeover`)."""
 
     partner: NodeName
     obstacle: str = ""

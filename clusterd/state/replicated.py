@@ -113,7 +113,7 @@ class Replicated:
     takeovers: Takeovers = ()
     """The latest times that a node replaced the log without a quorum (format 4)."""
     tiebreaker: TiebreakerRound | None = None
-    """Only `SetTiebreaker` changes it, which `node.pair` relies on (format 4)."""
+    """Only `SetTiebreaker` changes it, which `no_quorum.pair` relies on (format 4)."""
     excludes_format_4: bool = False
     """Set from format 5 on, to stop version 0.4.0."""
     resets_by_default: bool = False

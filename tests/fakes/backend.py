@@ -51,7 +51,7 @@ from clusterd.net.tls import (
     fingerprint,
     issue_user_credentials,
 )
-from clusterd.node.recovery import without_others
+from clusterd.node.no_quorum.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
 from clusterd.state.command import (

@@ -12,7 +12,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta, Primitive, Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import ReleaseRequested
-from clusterd.node.two_node import lost_partner
+from clusterd.node.no_quorum.takeover import lost_partner
 from clusterd.state.backup import saved_part
 from clusterd.state.command import (
     ConfirmRestore,

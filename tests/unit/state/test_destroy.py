@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.names import NodeName
-from clusterd.node.recovery import without_others
+from clusterd.node.no_quorum.recovery import without_others
 from clusterd.state.apply import apply
 from clusterd.state.command import Destroy, IssueToken, Proposal
 from clusterd.state.destroy import DESTROYED

@@ -26,10 +26,10 @@ from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.node.effects import AnnounceAddresses, Effect, LogNote, RequestPlan
 from clusterd.node.inputs import PlanFailed, Planned
+from clusterd.node.no_quorum.silence import Silence
 from clusterd.node.operations import OperationInbox
 from clusterd.node.proposer import PROPOSAL_TIMEOUT, history_note
 from clusterd.node.resource_host import ResourceHost
-from clusterd.node.silence import Silence
 from clusterd.state import command as commands
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Proposal, ReportIsolation
@@ -61,6 +61,11 @@ _CUT_OFF_NOTE: Effect = LogNote(
         " without quorum, although they may also run elsewhere",
     )
 )
+
+
+def is_private_plan(event: Planned | PlanFailed) -> bool:
+    """Tell whether the private coordinator has requested this plan."""
+    return event.correlation_id < 0
 
 
 class Isolation:
@@ -311,7 +316,7 @@ class Isolation:
         return is_own
 
     def on_plan(self, event: Planned | PlanFailed) -> list[Effect]:
-        """Process the planner's response to a request with a negative ID."""
+        """Process the planner's response to a request of the private coordinator."""
         number = self._plans.pop(event.correlation_id, None)
         if number is None or self._coordinator is None:
             return []

@@ -3,23 +3,42 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
+from clusterd.coordinator.membership import Context
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName
+from clusterd.node.effects import Respond
+from clusterd.node.inputs import RecoveryRequested
+from clusterd.node.raft_driver import RaftDriver, RaftOutput
 from clusterd.state.activity import reset_for_probe
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Evict, Proposal, Release, RemoveMember
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refusal, Refused
+from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 RAFT_ID_GAP = 100
 """Raft IDs to skip: members may have joined without this node's knowledge."""
 SESSION_GAP = 1000
 """Sessions to skip: a remote member may have been admitted in entries that are lost."""
-TERM_GAP = 1000
-"""Terms to skip: the lost members may have held elections without this node."""
 HAS_QUORUM = Refused(
     why=Refusal.NOT_SAFE, text="recovery refused: the cluster still has quorum"
 )
+
+
+def recover(
+    request: RecoveryRequested,
+    driver: RaftDriver,
+    context: Context,
+    *,
+    has_leader: bool,
+) -> Iterator[RaftOutput | Respond]:
+    """Become a single-node cluster, based on this node's whole log."""
+    reply: Reply = HAS_QUORUM
+    if not has_leader:
+        newest = driver.preview_log()
+        state = without_others(newest, context.node, request.author, context.wall)
+        yield driver.force_single_voter(state)
+        reply = Accepted(index=state.index)
+    yield Respond(correlation_id=request.correlation_id, reply=reply)
 
 
 def without_others(

@@ -8,7 +8,7 @@ either node may be lost or in a newer session there. Only the partner matters.
 No committed entry is lost, because both logs contain it. Both nodes cannot continue
 either: the fenced one restarts, and a node that has not been in sync with a leader
 since it started fences nobody (`RaftDriver.why_incomplete`). This corresponds to
-Corosync's `wait_for_all`. If the fencing was only claimed, see `node.divergence`.
+Corosync's `wait_for_all`. If the fencing was only claimed, see `no_quorum.divergence`.
 """
 
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,7 @@
 """Prepare, test, monitor and claim the tie-breaker of two nodes.
 
 See docs/decisions/node-tiebreaker.md. This module decides which call of the agent is
-due; `node.pair` acts on a claim.
+due; `no_quorum.pair` acts on a claim.
 """
 
 from collections.abc import Iterator

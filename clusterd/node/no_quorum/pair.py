@@ -5,30 +5,43 @@ just because time has passed, and a node may renew its own lease, until its log 
 that this has changed. See docs/decisions/node-pair-lease.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from itertools import chain
 from typing import TypeAlias
 
 from clusterd.coordinator.membership import Context, is_reachable
+from clusterd.fencing.agent_result import Answer
+from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.machine import MembershipMachine
+from clusterd.model.agent import AgentName
 from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.random_source import RandomSource
 from clusterd.model.tiebreaker import TiebreakerReport, TiebreakerRound
-from clusterd.node.inputs import TiebreakerAnswered
-from clusterd.node.raft_driver import RaftDriver
+from clusterd.node.effects import Respond
+from clusterd.node.inputs import ClientRequest, TiebreakerAnswered
+from clusterd.node.no_quorum.silence import Silence
+from clusterd.node.no_quorum.takeover import (
+    TakeoverOutput,
+    TwoNodeTakeover,
+    with_eviction,
+    without_vote_of,
+)
+from clusterd.node.no_quorum.tiebreaker import Tiebreaker, TiebreakerOutput
+from clusterd.node.raft_driver import RaftDriver, RaftOutput
 from clusterd.node.settings import NodeSettings
-from clusterd.node.silence import Silence
 from clusterd.node.state_machine import StateMachine
-from clusterd.node.tiebreaker import Tiebreaker, TiebreakerOutput
-from clusterd.node.two_node import TwoNodeTakeover, with_eviction, without_vote_of
-from clusterd.state.command import SetTiebreaker, SetVote
+from clusterd.state.command import Release, SetTiebreaker, SetVote, StartFencing
+from clusterd.state.local_view import TakeoverView
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 
 REPROPOSE_INTERVAL = 2.0
 
-PairOutput: TypeAlias = TiebreakerOutput | SetVote
+PairOutput: TypeAlias = (
+    TiebreakerOutput | TakeoverOutput | SetVote | RaftOutput | Respond
+)
 
 
 class Pair:
@@ -40,18 +53,18 @@ class Pair:
         driver: RaftDriver,
         log: StateMachine,
         membership: MembershipMachine,
+        silence: Silence,
         rng: RandomSource,
-        now: float,
     ) -> None:
         self._name, self._raft_id = settings.name, settings.raft_id
         self._driver, self._log, self._membership = driver, log, membership
-        self.silence = Silence(membership.peers, now)
-        self.takeover = TwoNodeTakeover(driver, rng, self._tiebreaker_obstacle)
+        self._silence = silence
+        self._takeover = TwoNodeTakeover(driver, rng, self._tiebreaker_obstacle)
         self._tiebreaker = Tiebreaker(settings)
         self._voters = frozenset().union(*driver.voters)
         self._armed = ""
         self._is_stopping = False
-        self._vote_due = self._campaign_due = now
+        self._vote_due = self._campaign_due = float("-inf")
 
     # The lease.
 
@@ -123,12 +136,13 @@ class Pair:
         self._membership.tiebreaker = self._tiebreaker.report
         if (partner := partner_of(context.state, self._name)) is not None:
             if (contested := self._contested_round()) is not None:
-                silence = self.silence.of(partner.name, context.now)
+                silence = self._silence.of(partner.name, context.now)
                 yield from self._tiebreaker.claim(contested, silence, context)
             self._campaign_on_contact(partner, context)
         if context.now >= self._vote_due and (change := self._vote_change(context)):
             self._vote_due = context.now + REPROPOSE_INTERVAL
             yield change
+        yield from self._continue_alone(self._claimed_state(context))
 
     def _campaign_on_contact(self, partner: Member, context: Context) -> None:
         """Spare the election timeout when the partner is back; one of the two asks."""
@@ -189,13 +203,55 @@ class Pair:
             is_temporary=True,
         )
 
+    # Fencing and `confirm-off`.
+
+    def view(self, context: Context) -> TakeoverView | None:
+        """Describe the takeover for `status`."""
+        return self._takeover.view(context)
+
+    def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
+        """Store the capabilities read from the fence agents' metadata."""
+        self._takeover.set_traits(traits)
+
+    def take_over(self, context: Context) -> Iterator[PairOutput]:
+        """Fence a lost partner, and continue alone once it is off."""
+        if not self._driver.leader or self._takeover.is_active:
+            yield from self._takeover.reconcile(context)
+            yield from self._continue_alone(self._takeover.outcome)
+
+    def on_fence_result(
+        self, run: str, answer: Answer, context: Context
+    ) -> Iterator[PairOutput]:
+        """Process the result of a fence agent's call."""
+        if self._takeover.is_active and not self._driver.leader:
+            yield from self._takeover.on_agent_result(run, answer, context)
+        yield from self.take_over(context)
+
+    def handle_request(
+        self, request: ClientRequest, context: Context
+    ) -> Iterator[PairOutput] | None:
+        """Handle `confirm-off` or a fencing without quorum; None for other requests."""
+        command = request.command
+        if self._driver.leader or not isinstance(command, Release | StartFencing):
+            return None
+        if isinstance(command, StartFencing) and not self._takeover.is_active:
+            return None
+        reply = self._takeover.submit(command, context)
+        response = Respond(correlation_id=request.correlation_id, reply=reply)
+        return chain(self.take_over(context), [response])
+
+    def _continue_alone(self, state: Replicated | None) -> Iterator[RaftOutput]:
+        if state is not None:
+            yield self._driver.force_single_voter(state)
+
     # The tie-breaker.
 
     def on_tiebreaker(
         self, answer: TiebreakerAnswered, context: Context
-    ) -> Iterator[TiebreakerOutput]:
+    ) -> Iterator[PairOutput]:
         """Process the result of a call of the tie-breaker's agent."""
-        return self._tiebreaker.on_answer(answer, context)
+        yield from self._tiebreaker.on_answer(answer, context)
+        yield from self._continue_alone(self._claimed_state(context))
 
     def tiebreaker_reports(self, context: Context) -> dict[NodeName, TiebreakerReport]:
         """Return the reports of this node and, if it is heard, of its partner."""
@@ -205,7 +261,7 @@ class Pair:
             found[partner.name] = self._membership.peers.get(partner.name).tiebreaker
         return {name: each for name, each in found.items() if each is not None}
 
-    def take_over_by_claim(self, context: Context) -> Replicated | None:
+    def _claimed_state(self, context: Context) -> Replicated | None:
         """Return the state to continue with alone, if the claim permits that now.
 
         The partner is then lost, and the coordinator waits for its lease as usual.
@@ -218,7 +274,8 @@ class Pair:
             partner is None
             or not current.is_armed
             or context.voters != (frozenset(current.voters),)
-            or self.silence.of(partner.name, context.now) <= context.timing.evicts_after
+            or self._silence.of(partner.name, context.now)
+            <= context.timing.evicts_after
             # If the partner has applied a later round, it may be renewing alone.
             or any(isinstance(each, SetTiebreaker) for each in self._log.commands())
         ):

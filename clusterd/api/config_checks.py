@@ -30,8 +30,6 @@ from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import (
-    TWO_NODES,
-    TWO_NODES_HINT,
     Member,
     MemberState,
     Proof,
@@ -63,8 +61,8 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.pair import (
     TIEBREAKER_UNUSED,
+    failover_obstacle,
     has_unused_tiebreaker,
-    lacks_takeover,
     two_holders_note,
 )
 
@@ -339,9 +337,9 @@ def warn_two_nodes(loaded: Loaded, text: str, file: str, state: Replicated) -> L
     after = replace(state, configuration=loaded.configuration)
     notes = [two_holders_note(after), TIEBREAKER_UNUSED * has_unused_tiebreaker(after)]
     loaded = _warn(loaded, filter(None, notes), text, file)
-    if not lacks_takeover(after):
+    if (obstacle := failover_obstacle(after)) is None:
         return loaded
-    return _warn(loaded, [TWO_NODES], text, file, TWO_NODES_HINT)
+    return _warn(loaded, [obstacle.cause], text, file, obstacle.hint)
 
 
 def warn_ended_notifications(

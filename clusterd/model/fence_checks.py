@@ -80,6 +80,12 @@ def is_auxiliary(device: Primitive) -> bool:
     return _AUXILIARY.fullmatch(device.agent.type) is not None
 
 
+def only_revokes_access(device: Primitive) -> bool:
+    """Tell whether its target keeps running, and needs unfencing afterwards."""
+    provides = device.meta.extra.get("provides")
+    return device.agent.type in _KEY_ARGUMENTS or provides == "unfencing"
+
+
 def device_faults(configuration: Configuration) -> Iterator[DeviceFault]:
     """Yield the fault of each enabled device that has one."""
     enabled = tuple(configuration.enabled_devices())

@@ -128,12 +128,3 @@ class Member:
 def machine_boot_id(boot: str) -> str:
     """Return the part of `boot` that changes only when the machine reboots."""
     return boot.partition(".")[0]
-
-
-TWO_NODES = (
-    "if one of the two nodes fails, the other has no quorum and nothing fails over"
-)
-"""The consequence of two voters without a fence device."""
-TWO_NODES_HINT = (
-    "add a witness, a tie-breaker or a fence device; see docs/howto/two-nodes.md"
-)

@@ -219,6 +219,7 @@ class ProtectionDocument(TypedDict):
     found, if `release:` overrides that; the resource may then run twice.
     `failed_stop` is present for class `stop`: if the stop fails without quorum, the
     host is `reset`, or the resource can run `twice`, or its errors are `ignored`.
+    `needs_operator`: the loss of its node ends quorum, so nothing fails over.
     """
 
     resource: str
@@ -233,6 +234,7 @@ class ProtectionDocument(TypedDict):
     advice: str
     needs: NotRequired[str]
     failed_stop: NotRequired[Literal["reset", "twice", "ignored"]]
+    needs_operator: NotRequired[bool]
 
 
 class UsageDocument(TypedDict):

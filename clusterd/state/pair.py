@@ -4,20 +4,15 @@ from dataclasses import replace
 
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
+from clusterd.model.pair import is_pair
 from clusterd.state.command import SetTiebreaker
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply, not_safe
 
 
-def is_pair(state: Replicated) -> bool:
-    """Tell whether there are exactly two full members, and neither is a witness."""
-    members = state.full_members
-    return len(members) == 2 and not any(each.is_witness for each in members)
-
-
 def partner_of(state: Replicated, node: NodeName) -> Member | None:
     """Return the other node of a pair; None if `node` is not part of one."""
-    if not is_pair(state):
+    if not is_pair(state.full_members):
         return None
     others = [each for each in state.full_members if each.name != node]
     return others[0] if len(others) == 1 else None

@@ -17,6 +17,7 @@ from clusterd.model.lineage import Takeovers
 from clusterd.model.managed_file import ManagedFile
 from clusterd.model.membership import Member, MemberKind, MemberState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.pair import is_pair
 from clusterd.model.restore import RestoreRecord
 from clusterd.model.secrets import SecretRevision
 from clusterd.model.status import Status
@@ -153,14 +154,14 @@ class Replicated:
     def can_lose_one(self) -> bool:
         """Tell whether the cluster can continue after losing one more online node.
 
-        With two voters it can: the one that fences its peer continues alone.
+        A pair can: the one that fences its peer continues alone.
         """
         if any(each.is_vote_suspended for each in self.full_members):
             return False
-        there = [e for e in self.full_members if e.state is not MemberState.PENDING]
         voters = voting(self.full_members)
         online = sum(each.state is MemberState.ONLINE for each in voters)
-        return len(there) <= 2 or 2 * (online - 1) > len(voters)
+        is_small = len(self.full_members) < 2 or is_pair(self.full_members)
+        return is_small or 2 * (online - 1) > len(voters)
 
     def member(self, name: NodeName) -> Member | None:
         """Return the member of that name, or None."""

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from clusterd.model.constraint import Colocation
 from clusterd.model.data_loss import data_refusals, staying_instances
 from clusterd.model.exclusive import release_in_force
-from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.promotion import has_one_primary
 from clusterd.model.resource import (
@@ -30,7 +30,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
-from clusterd.views.pair import lacks_takeover
+from clusterd.views.pair import failover_obstacle
 from clusterd.views.promotion import SCORE_HINT, nodes_in_role, promotion_obstacles
 
 NEEDS_FENCING = (
@@ -105,8 +105,9 @@ def failover_obstacles(
     A resource that the operator has confined to its node (by bans, pins, standby or a
     one-node cluster) has none, except a primary that is left without a replica.
     """
-    if lacks_takeover(state) and state.configuration.properties.fencing is not False:
-        yield Obstacle(resource="the cluster", cause=TWO_NODES, hint=TWO_NODES_HINT)
+    general = failover_obstacle(state)
+    if general is not None and state.configuration.properties.fencing is not False:
+        yield Obstacle(resource="the cluster", cause=general.cause, hint=general.hint)
     unfenced = _unfenced(state, protection)
     has_errors = any(
         each.last_failure and each.last_failure.code in _HARD_ERRORS

@@ -4,8 +4,9 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
-from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT, MemberState
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
+from clusterd.model.pair import regular_voters
 from clusterd.model.resource import primitives_of
 from clusterd.safety.timing import parse_timing
 from clusterd.state.bans import is_banned
@@ -26,7 +27,7 @@ from clusterd.state.local_view import (
     removed_text,
 )
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.replicated import Replicated, voting
+from clusterd.state.replicated import Replicated
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.views.certificates import (
     CERTIFICATE_DAYS,
@@ -37,7 +38,7 @@ from clusterd.views.certificates import (
 from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
-from clusterd.views.pair import can_take_over
+from clusterd.views.pair import takeover_obstacle
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 from clusterd.views.secrets import behind_problems, difference_problems
@@ -340,15 +341,9 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
 
 
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
-    voters = sum(e.is_vote_suspended for e in state.members) + len(
-        voting(state.members)
-    )
-    if voters == 2 and can_take_over(state):
-        return
-    if voters == 2:
-        yield "warning", TWO_NODES, TWO_NODES_HINT
-        return
-    if state.cluster and voters < 3:
+    if (obstacle := takeover_obstacle(state)) is not None:
+        yield "warning", obstacle.cause, obstacle.hint
+    elif state.cluster and len(regular_voters(state.full_members)) < 2:
         text = "only one voter: if one node fails, the cluster loses quorum and stops"
         yield "warning", text, "clusterctl cluster token, then join a third node"
 

@@ -1,46 +1,80 @@
 """What `status` says about two nodes: takeover, tie-breaker and `on-doubt: start`."""
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from clusterd.model.fencing import FencingState
-from clusterd.model.isolation import started_without_quorum, starts_all_without_quorum
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.pair import (
+    TWO_NODES,
+    TWO_NODES_HINT,
+    continuation,
+    is_pair,
+    regular_voters,
+)
 from clusterd.state.documents import ProblemDocument, WaitDocument
 from clusterd.state.held_resources import held_resources
 from clusterd.state.isolation import has_exit_bans
 from clusterd.state.local_view import RECOVER_HINT, LocalView, TakeoverView
 from clusterd.state.name_lists import abbreviate
-from clusterd.state.pair import is_pair
-from clusterd.state.replicated import Replicated, voting
+from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
 TIEBREAKER_UNUSED = "`tiebreaker` has no effect: it is only for two nodes"
 
 
-def can_take_over(state: Replicated) -> bool:
-    """Tell whether one of two voters starts the resources of the other by itself."""
-    configuration = state.configuration
-    return (
-        configuration.has_fencing
-        or bool(configuration.properties.tiebreaker and is_pair(state))
-        or starts_all_without_quorum(configuration)
+class TakeoverObstacle(NamedTuple):
+    """Why the loss of one of two voters needs an operator, and the remedy."""
+
+    cause: str
+    hint: str
+
+
+def needs_operator(state: Replicated, lost: NodeName) -> bool:
+    """Tell whether `lost` is one of two voters, and nothing fails over without it."""
+    members = state.full_members
+    is_automatic = continuation(members, state.configuration, lost).is_automatic
+    return not is_automatic and len(regular_voters(members)) == 2
+
+
+def takeover_obstacle(state: Replicated) -> TakeoverObstacle | None:
+    """Return why one of two voters would not take over from the other, or None."""
+    members = state.full_members
+    names = [each.name for each in members if needs_operator(state, each.name)]
+    if not names:
+        return None
+    lost = f"if {' or '.join(names)} fails, there is no quorum and nothing fails over"
+    if is_pair(members) and not state.configuration.has_fencing:
+        return TakeoverObstacle(TWO_NODES, TWO_NODES_HINT)
+    if is_pair(members):
+        cause = f"{lost}, because no fence device can power it off"
+        return TakeoverObstacle(cause, TWO_NODES_HINT.replace("fence", "power fence"))
+    third = next((each for each in members if each.name not in names), None)
+    if third is None:
+        return TakeoverObstacle(
+            lost, "clusterctl cluster token, then join a third node"
+        )
+    remedy = f"clusterctl quorum vote {third.name} on"
+    if third.state is MemberState.PENDING:
+        remedy = f"start or reconnect {third.name}"
+    return TakeoverObstacle(
+        f"{lost}: {third.name} does not vote, and only a pair can take over",
+        f"{remedy}, or: clusterctl node remove {third.name}",
     )
 
 
-def lacks_takeover(state: Replicated) -> bool:
-    """Tell whether resources depend on two voters, of which neither can take over."""
-    return (
-        len(voting(state.full_members)) == 2
-        and len(state.hosts) > 1
-        and bool(state.configuration.resources)
-        and not can_take_over(state)
-    )
+def failover_obstacle(state: Replicated) -> TakeoverObstacle | None:
+    """Return `takeover_obstacle`, if a resource could otherwise fail over."""
+    is_relevant = len(state.hosts) > 1 and state.configuration.resources
+    return takeover_obstacle(state) if is_relevant else None
 
 
 def has_unused_tiebreaker(state: Replicated) -> bool:
     """Tell whether a tie-breaker is configured, but there are more than two members."""
     is_set = bool(state.configuration.properties.tiebreaker)
-    return is_set and len(state.full_members) > 1 and not is_pair(state)
+    return is_set and len(state.full_members) > 1 and not is_pair(state.full_members)
 
 
 def two_holders_note(state: Replicated) -> str:
@@ -111,7 +145,7 @@ def tiebreaker_problems(
         yield problem(
             "tiebreaker-unusable", "warning", "tiebreaker", TIEBREAKER_UNUSED, "", hint
         )
-    if not location or not is_pair(state) or not local.has_quorum:
+    if not location or not is_pair(state.full_members) or not local.has_quorum:
         return
     current, reports = state.tiebreaker, local.tiebreaker
     causes = [f"on {node}: {e.fault}" for node, e in sorted(reports.items()) if e.fault]

@@ -39,6 +39,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
+from clusterd.views.pair import needs_operator
 from clusterd.views.problem_document import problem
 from clusterd.views.self_reset import hosts_without_reset, reset_obstacle
 
@@ -279,6 +280,8 @@ class _View:
         }
         if release is Release.STOP and basis not in ("maintenance", "unleased"):
             self._add_failed_stop(document, name)
+        if needs_operator(self._state, member.name):
+            document["needs_operator"] = True
         return document
 
     def _add_failed_stop(

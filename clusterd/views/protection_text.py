@@ -35,6 +35,8 @@ def wait_text(document: ProtectionDocument) -> str:
     """Describe how long a failover waits after the last heartbeat."""
     if document["basis"] == "maintenance":
         return "no failover"
+    if document.get("needs_operator"):
+        return "failover needs an operator, because the loss of its node ends quorum"
     if document["wait"] is None:
         has_fencing = document["has_fencing"]
         return "failover waits for " + (

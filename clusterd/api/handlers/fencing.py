@@ -29,6 +29,7 @@ from clusterd.fencing.views import (
 from clusterd.model.fencing import FenceAction, Fencing
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.pair import is_pair
 from clusterd.model.resource import Release as ReleaseKind
 from clusterd.model.user import Role
 from clusterd.safety.timing import BOUNDS
@@ -45,9 +46,9 @@ from clusterd.state.fencing_documents import (
 from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.local_view import RECOVER_HINT
 from clusterd.state.membership import is_releasable
-from clusterd.state.pair import is_pair
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
+from clusterd.views.pair import needs_operator
 from clusterd.wire.peer_calls import FENCE, fence_answer
 
 methods = MethodGroup("Fencing")
@@ -210,7 +211,7 @@ async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
             context, partial(build_confirm_off, context.request.author, node)
         )
     member = known_member(node, state)
-    if live.removal or not is_pair(state) or node == live.node:
+    if live.removal or not is_pair(state.full_members) or node == live.node:
         raise no_quorum(live)
     if live.reaches(member.name):
         raise not_safe(f"{node} is not off: it is still sending heartbeats")
@@ -278,6 +279,12 @@ def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
     watchdog = 0.0 if member is None else trusted_watchdog(state, member)
     reset = BOUNDS.of(ReleaseKind.FENCE, has_filter=False, watchdog=watchdog)
     is_served = reset is not None and not chain.tiers
+    problem = "" if is_served else view.problem or ""
+    if not problem and chain.tiers and needs_operator(state, view.target):
+        problem = (
+            "its loss ends quorum, and only a pair with a power fence device can fence"
+            " without quorum; add a witness, or to a pair a tie-breaker"
+        )
     return {
         "node": view.target,
         "action": chain.action.value,
@@ -294,7 +301,7 @@ def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
         ],
         "total": chain.total,
         "limit": chain.limit,
-        "problem": "" if is_served else view.problem or "",
+        "problem": problem,
         "reset": reset or 0.0,
     }
 

@@ -13,8 +13,8 @@ from clusterd.model.configuration import Configuration, NodeKind, NoQuorumPolicy
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import ancestry
 from clusterd.model.isolation import isolation_faults
-from clusterd.model.membership import TWO_NODES, TWO_NODES_HINT
 from clusterd.model.names import ResourceName
+from clusterd.model.pair import TWO_NODES, TWO_NODES_HINT
 from clusterd.model.resource import Bundle, Clone, OnDoubt, Resource, primitives_of
 
 _WITHOUT_QUORUM = {

@@ -14,6 +14,7 @@ from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
+from clusterd.model.pair import Continuation, continuation, is_pair
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import (
     Event,
@@ -88,17 +89,17 @@ def apply_events(
                 has_quorum = quorate
             case _:
                 rest.append(event)
-    is_pair = not witnesses and sum(not e.is_remote for e in state.members) == 2
+    is_two = is_pair((*state.members, *witnesses))
     if has_quorum is None:
         has_quorum = state.has_quorum
         if (*state.members, *voting) != (*before.members, *witnesses):
-            state = _after_takeover(state) if is_pair and has_quorum else state
+            state = _after_takeover(state) if is_two and has_quorum else state
             has_quorum = votes_of(state, voting).are_enough or (
-                is_pair and starts_all_without_quorum(state.configuration)
+                is_two and starts_all_without_quorum(state.configuration)
             )
     state = replace(state, has_quorum=has_quorum)
     cib = to_cib(state)
-    if is_pair and not has_quorum and _survivor_keeps_resources(state):
+    if is_two and not has_quorum and _survivor_keeps_resources(state):
         cib = _frozen_without_quorum(cib)
     return state, inject(cib, rest, state.now_wall)
 
@@ -106,11 +107,12 @@ def apply_events(
 def _after_takeover(state: ClusterState) -> ClusterState:
     """Suspend the vote of the one of two nodes that the other continues without."""
     configuration, is_new = state.configuration, state.log_format >= PAIR_FORMAT
-    can_take_over = configuration.has_fencing or configuration.properties.tiebreaker
     full = [each for each in state.members if not each.is_remote and each.has_vote]
     away = [each for each in full if each.state is not MemberState.ONLINE]
     if len(away) != 1 or len(full) != 2:
         return state
+    way = continuation(state.members, configuration, away[0].name)
+    can_take_over = way in (Continuation.CLAIM, Continuation.FENCING)
     if not can_take_over and not (is_new and away[0].state is MemberState.OFFLINE):
         return state
     members = (replace(e, has_vote=False) if e is away[0] else e for e in state.members)

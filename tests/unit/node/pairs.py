@@ -10,6 +10,16 @@ from tests.unit.node.harness import N1, N2, WALL, World
 
 VIP = "resources: {vip: {agent: test:Echo, meta: {release: process%s}}}\n"
 PREFERS = "constraints: {location: [{resource: vip, prefers: %s}]}\n"
+_BARE = VIP % "" + PREFERS % "n1, score: 1"
+KINDS = {
+    "bare": _BARE,
+    "tiebreaker": _BARE + "cluster: {properties: {tiebreaker: /share}}\n",
+    "fence": _BARE.replace(
+        "{vip:", "{power: {agent: fence:fence_x, params: {pcmk_host_list: n1 n2}}, vip:"
+    ),
+    "available": VIP % ", on-doubt: start",
+}
+"""The configuration of each kind of pair."""
 
 
 def pair(text, *, shared=True, log_format=FORMAT):

@@ -81,6 +81,8 @@ def check_fencing(
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
     stored: Configuration | None = None,
+    *,
+    is_pair: bool = False,
 ) -> Loaded:
     """Reject a configuration with an invalid fence device or fencing timeouts.
 
@@ -90,8 +92,9 @@ def check_fencing(
     """
     if loaded.configuration is None:
         return loaded
-    errors = list(_fencing_errors(loaded.configuration, traits, nodes))
-    known = set(_fencing_errors(stored, traits, nodes)) if errors and stored else set()
+    errors_of = partial(_fencing_errors, traits=traits, nodes=nodes, is_pair=is_pair)
+    errors = list(errors_of(loaded.configuration))
+    known = set(errors_of(stored)) if errors and stored else set()
     for message, hint in errors:
         severity = Severity.WARNING if (message, hint) in known else Severity.ERROR
         loaded = add_diagnostics(
@@ -104,11 +107,13 @@ def _fencing_errors(
     configuration: Configuration,
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
+    *,
+    is_pair: bool,
 ) -> Iterator[tuple[str, str | None]]:
     """Yield the message and the hint of each error."""
     if not configuration.devices:
         return
-    setup = read_fencing_config(configuration, traits, nodes=nodes)
+    setup = read_fencing_config(configuration, traits, nodes=nodes, is_pair=is_pair)
     yield from ((each.text, each.hint) for each in setup.faults)
     action = configuration.properties.default_fence_action
     unusable = {each.device for each in setup.faults}

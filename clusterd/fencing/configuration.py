@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from clusterd.fencing.device import Device
 from clusterd.fencing.inputs import Configure
 from clusterd.fencing.parameters import DeviceParameterError, read_device
+from clusterd.fencing.race import DEFAULT_DELAY
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Level, Topology
 from clusterd.fencing.traits import AgentTraits
@@ -44,6 +45,7 @@ def read_fencing_config(
     traits: Mapping[AgentName, AgentTraits],
     *,
     nodes: frozenset[NodeName],
+    is_pair: bool = False,
 ) -> FencingConfig:
     """Read devices, levels and settings. Disabled and unusable devices are left out."""
     devices: list[Device] = []
@@ -64,11 +66,17 @@ def read_fencing_config(
         except ValueError as error:
             errors.append(str(error))
     properties = configuration.properties
-    has_races = len(nodes) == 2  # Otherwise only the majority side can fence.
+    delay = properties.priority_fencing_delay
+    is_unset = is_pair and delay is None
+    lacks_delay = is_unset and not any(
+        e.delay.longest(n) for e in devices for n in nodes
+    )
     settings = Settings(
         enabled=properties.fencing is not False,
         timeout=properties.fencing_timeout or Settings().timeout,
-        priority_delay=(has_races and properties.priority_fencing_delay) or 0.0,
+        is_pair=is_pair,
+        priority_delay=(is_pair and delay) or 0.0,  # Otherwise only a majority fences.
+        default_delay=DEFAULT_DELAY * lacks_delay,
     )
     attributes = {each.name: each.attributes for each in configuration.nodes}
     configure = Configure(

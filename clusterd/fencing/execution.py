@@ -4,8 +4,9 @@ The logic is a generator that yields its next action (a wait or a call) and is s
 outcome. It has no clock; each reply carries the time.
 """
 
-from collections.abc import Callable, Collection, Generator
+from collections.abc import Callable, Collection, Generator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TypeAlias
 
 from clusterd.fencing.agent_result import (
@@ -18,6 +19,7 @@ from clusterd.fencing.agent_result import (
 )
 from clusterd.fencing.delays import delay_of
 from clusterd.fencing.device import Device
+from clusterd.fencing.race import LATE_ANSWER, Race
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.timeouts import Chain, Step, StepTimeouts, TierChain
 from clusterd.model.fencing import FenceAction, delegate_of
@@ -78,7 +80,9 @@ class Execution:
         *,
         delay: float,
         now: float,
+        race: Race | None = None,
     ) -> None:
+        self._race = race
         self._chain = chain
         self._settings = settings
         self._rng = rng
@@ -96,7 +100,8 @@ class Execution:
         errors: list[str] = []
         for position, tier in enumerate(self._chain.tiers):
             self._delegates = []
-            error = yield from self._run_level(tier, 0.0 if position else self._delay)
+            is_delayed = not position or self._race is not None
+            error = yield from self._run_level(tier, self._delay * is_delayed)
             if not error:
                 return ""
             where = f"level {tier.tier.index}: " if tier.tier.index else ""
@@ -116,28 +121,53 @@ class Execution:
         return "; ".join(errors)
 
     def _run_level(self, tier: TierChain, delay: float) -> Steps:
-        for limits in tier.limits:
-            if not limits.step.is_required:
-                continue
-            error = yield from self._perform(limits, delay)
+        required = [each for each in tier.limits if each.step.is_required]
+        for limits in required:
+            step, before = limits.step, None
+            delay += delay_of(step.device, step.action, self._chain.target, self._rng)
+            if self._race is not None and limits is required[0]:
+                before = partial(self._await_turn, self._race, required, delay)
+            elif delay > 0:
+                yield from self._request(Wait(self._now + delay))
             delay = 0.0
+            error = yield from self._switch(limits, before)
+            if not error and step.verify:
+                error = yield from self._verify(step.device, limits.status)
             if error:
                 return error
         return ""
 
-    def _perform(self, limits: StepTimeouts, extra: float) -> Steps:
-        device, action = limits.step.device, limits.step.action
-        delay = extra + delay_of(device, action, self._chain.target, self._rng)
-        if delay > 0:
-            yield from self._request(Wait(self._now + delay))
-        error = yield from self._switch(limits)
-        if error or not limits.step.verify:
-            return error
-        return (yield from self._verify(device, limits.status))
+    def _await_turn(
+        self, race: Race, level: Sequence[StepTimeouts], delay: float, attempt: int
+    ) -> Steps:
+        """Wait until the level's first device answers, and from then for the delay."""
+        first, began = level[0], self._now
+        found: list[Power | None] = []
 
-    def _switch(self, limits: StepTimeouts) -> Steps:
+        def has_answered(answer: Answer) -> bool:
+            found.append(power(answer))
+            return found[-1] in (Power.ON, Power.OFF)
+
+        if first.step.verify:
+            status = Step(device=first.step.device, action=FenceAction.STATUS)
+            if error := (yield from self._try(status, first.status, has_answered)):
+                return error
+            if found[-1] is Power.OFF and len(level) == 1:
+                return ""  # The target fences nobody.
+        delay += race.default_delay
+        until = self._now + delay
+        is_late = len(found) > 1 or self._now - began > LATE_ANSWER
+        if race.has_failed or attempt or is_late:
+            until = race.turn_after_outage(self._now, delay)
+        if until > self._now:
+            yield from self._request(Wait(until))
+        return ""
+
+    def _switch(
+        self, limits: StepTimeouts, before: Callable[[int], Steps] | None = None
+    ) -> Steps:
         step = limits.step
-        return self._try(step, limits.timeout, _succeeded(step.action))
+        return self._try(step, limits.timeout, _succeeded(step.action), before)
 
     def _verify(self, device: Device, timeout: float) -> Steps:
         status = Step(device=device, action=FenceAction.STATUS)
@@ -150,13 +180,22 @@ class Execution:
         return ""
 
     def _try(
-        self, step: Step, timeout: float, accepts: Callable[[Answer], bool]
+        self,
+        step: Step,
+        timeout: float,
+        accepts: Callable[[Answer], bool],
+        before: Callable[[int], Steps] | None = None,
     ) -> Steps:
-        """Call the agent until `accepts` is satisfied; all tries share one timeout."""
+        """Call the agent until `accepts` is satisfied; all tries share one timeout.
+
+        `before` runs ahead of each try, outside that timeout.
+        """
         device, action = step.device, step.action
         error = ""
         left = timeout
         for attempt in range(step.tries):
+            if before is not None and (failure := (yield from before(attempt))):
+                return failure
             call = Call(device=device, action=action, timeout=left, attempt=attempt)
             reply = yield from self._request(call)
             if reply.answer is None:

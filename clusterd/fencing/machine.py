@@ -253,6 +253,7 @@ class Fencer:
             self._rng,
             delay=request.delay,
             now=now,
+            race=request.race,
         )
         operation.phase = Phase.EXECUTING
         operation.execution = execution

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
+from clusterd.fencing.race import Race
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.names import NodeName, ResourceName
 
@@ -34,6 +35,8 @@ class Request:
     delay: float = 0.0
     only: str | None = None
     fenced_by: tuple[ResourceName, ...] | None = None
+    race: Race | None = None
+    """Set if the target may be fencing this node at the same time."""
 
     @property
     def chain_action(self) -> FenceAction:

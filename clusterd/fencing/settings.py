@@ -24,7 +24,10 @@ class Settings:
     pause: float = 1.0
     cache: float = 60.0
     answer_grace: float = 5.0
+    is_pair: bool = False
     priority_delay: float = 0.0
+    default_delay: float = 0.0
+    """Protects a node of a pair without any delay; it is outside `timeout`."""
     backoff_first: float = 10.0
     backoff_longest: float = 600.0
     backoff_window: float = 3600.0

@@ -111,6 +111,15 @@ def configuration_errors(
     return tuple(dict.fromkeys(found))
 
 
+def race_margin(registry: DeviceRegistry) -> float:
+    """Return the longest delay that protects a node in a fence race."""
+    delays = (
+        e.delay.longest(node) for e in registry.devices for node in registry.nodes
+    )
+    settings = registry.settings
+    return max([settings.priority_delay, settings.default_delay, *delays])
+
+
 def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
     """Return warnings about settings that are valid but risky."""
     found = [
@@ -121,15 +130,11 @@ def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
         if node not in {name.lower() for name in registry.nodes}
     ]
     found += _device_warnings(registry)
-    is_delayed = registry.settings.priority_delay > 0 or any(
-        each.delay.base or each.delay.maximum or each.delay.per_node
-        for each in registry.devices
-    )
-    if len(registry.nodes) == 2 and registry.devices and not is_delayed:
+    if registry.settings.is_pair and registry.devices and not race_margin(registry):
         found.append(
             "two nodes without a fencing delay can fence each other at the same time,"
-            " and then both stay off; set priority-fencing-delay, or pcmk_delay_base on"
-            " one device"
+            " and then both stay off; unset priority-fencing-delay, or set"
+            " pcmk_delay_base on one device"
         )
     return tuple(found)
 

@@ -240,7 +240,7 @@ PROPERTY_TABLE = (
         unset="0",
         minimum=0,
         description="Delay before fencing the node that runs the highest-priority"
-        " resources.",
+        " resources. A pair without any delay uses 5 s, unless this is set to 0.",
     ),
     PropertySpec(
         key="node-pending-timeout",

@@ -20,9 +20,10 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.configuration import read_fencing_config
 from clusterd.fencing.delays import priority_delay
 from clusterd.fencing.machine import Fencer
+from clusterd.fencing.race import DEFAULT_DELAY, Race
 from clusterd.fencing.request import Origin, Request
 from clusterd.fencing.traits import AgentTraits
-from clusterd.fencing.views import preview_target
+from clusterd.fencing.views import preview_target, race_margin
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import CONFIRMED_BY, FenceAction, Fencing, FencingState
@@ -35,7 +36,7 @@ from clusterd.node.power_on import unfinished_reboots
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
 from clusterd.state.held_resources import held_resources, teardown_time
-from clusterd.state.node_priority import node_priorities
+from clusterd.state.node_priority import node_priorities, preferred_survivor
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
@@ -64,6 +65,8 @@ class FencingDriver:
         self._traits: Mapping[AgentName, AgentTraits] | None = None
         self._fencer: Fencer | None = None
         self._term = 0
+        self._has_failed = False
+        """A fencing has failed in this term."""
         self._configuration: Configuration | None = None
         self._nodes: frozenset[NodeName] = frozenset()
         self._peers: inputs.Peers | None = None
@@ -110,7 +113,8 @@ class FencingDriver:
         yield from self._update_fencer(context)
         yield from self._sync_requests(context)
         yield from self._power_on_nodes(context)
-        yield from self._fence_lost_nodes(context, context.state.full_members)
+        if not self._is_racing:  # The takeover makes its own request.
+            yield from self._fence_lost_nodes(context, context.state.full_members)
         yield from self._unfence_nodes(context, context.state.full_members)
         yield from self._feed_fencer(inputs.Wake(), context)
 
@@ -137,7 +141,7 @@ class FencingDriver:
 
     def _start_term(self, context: Context, term: int) -> None:
         self._fencer = Fencer(str(term), self._rng)
-        self._term = term
+        self._term, self._has_failed = term, False
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._heard_lost = {}, {}, {}
         self._ending, self._powering_on = set(), {}
@@ -151,7 +155,9 @@ class FencingDriver:
         configuration = context.state.configuration
         if configuration is not self._configuration or nodes != self._nodes:
             self._configuration, self._nodes = configuration, nodes
-            wanted = read_fencing_config(configuration, self._traits or {}, nodes=nodes)
+            wanted = read_fencing_config(
+                configuration, self._traits or {}, nodes=nodes, is_pair=self._is_racing
+            )
             for error in wanted.messages:
                 yield Note(name="fence-device", level=Level.ERROR, text=error)
             devices = wanted.configure.devices
@@ -228,6 +234,7 @@ class FencingDriver:
             reason=fencing.reason,
             origin=Origin.OPERATOR if fencing.by_operator else Origin.CLUSTER,
             delay=self._priority_delay(fencing.target, context.state),
+            race=self._race(fencing, context),
         )
         yield from self._feed_fencer(inputs.Submit(request=request), context)
 
@@ -269,6 +276,19 @@ class FencingDriver:
             chain = self._fencer.registry.preview_chain(request)
             if chain.power_on_steps(fencing.devices):
                 yield from self._feed_fencer(inputs.Submit(request=request), context)
+
+    def _race(self, fencing: Fencing, context: Context) -> Race | None:
+        if self._fencer is None or not self._is_racing:
+            return None
+        registry = self._fencer.registry
+        is_protected = fencing.target == preferred_survivor(context.state)
+        return Race(
+            default_delay=registry.settings.default_delay * is_protected,
+            slot=int(fencing.target < context.node),
+            slot_length=max(DEFAULT_DELAY, race_margin(registry)),
+            wall_offset=context.wall - context.now,
+            has_failed=self._has_failed,
+        )
 
     def _priority_delay(self, target: NodeName, state: Replicated) -> float:
         if self._fencer is None or not self._is_racing:
@@ -458,6 +478,7 @@ class FencingDriver:
             if fencing is None:
                 continue  # Already ended in the log.
             self._ending.add(number)
+            self._has_failed |= finished.entry.state is FencingState.FAILED
             yield EndFencing(
                 number=number,
                 target=fencing.target,

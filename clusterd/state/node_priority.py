@@ -1,7 +1,9 @@
 """Node priorities, which decide the survivor of a fencing race."""
 
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.state.activity import is_active, is_promoted
+from clusterd.state.held_resources import leased_resources
 from clusterd.state.replicated import Replicated
 
 
@@ -21,3 +23,14 @@ def node_priorities(state: Replicated) -> dict[NodeName, int]:
             if is_active(history):
                 sums[node] += priority + is_promoted(history)
     return sums
+
+
+def preferred_survivor(state: Replicated) -> NodeName:
+    """Return the full member with the highest priority, then most leased resources."""
+    priorities = node_priorities(state)
+
+    def weight(member: Member) -> tuple[int, int, int]:
+        leased = leased_resources(state, member.name)
+        return priorities[member.name], len(leased), -member.raft_id
+
+    return max(state.full_members, key=weight).name

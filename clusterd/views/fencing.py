@@ -11,6 +11,7 @@ from clusterd.model.fence_checks import device_faults
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName
+from clusterd.model.pair import is_pair
 from clusterd.model.result import Outcome
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.replicated import Replicated
@@ -53,7 +54,9 @@ def _slow_device_problems(state: Replicated) -> Iterator[ProblemDocument]:
     durations = {each.name: _monitor_duration(state, each.name) for each in devices}
     traits = {each.agent: _USUAL_AGENT for each in devices}
     nodes = frozenset(each.name for each in state.members)
-    setup = read_fencing_config(configuration, traits, nodes=nodes).configure
+    setup = read_fencing_config(
+        configuration, traits, nodes=nodes, is_pair=is_pair(state.full_members)
+    ).configure
     action = configuration.properties.default_fence_action
     for device, limit in slow_devices(DeviceRegistry(setup), action, durations):
         name, settings = device.name, "pcmk_status_timeout"

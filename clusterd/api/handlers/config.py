@@ -60,6 +60,7 @@ from clusterd.config.redaction import (
 from clusterd.config.report import split_lines
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName
+from clusterd.model.pair import is_pair
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.model.user import Role
 from clusterd.state.command import Configure
@@ -396,7 +397,8 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = check_patterns(loaded, text, file, nodes)
     is_stored = any(each.text == text for each in backend.state().versions)
     known = checked.configuration if is_stored else backend.state().configuration
-    checked = check_fencing(checked, text, file, backend.fence_traits(), nodes, known)
+    traits, is_two = backend.fence_traits(), is_pair(backend.state().full_members)
+    checked = check_fencing(checked, text, file, traits, nodes, known, is_pair=is_two)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
     if backend.state().cluster:  # A new cluster begins with the current log format.

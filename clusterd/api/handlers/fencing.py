@@ -259,7 +259,10 @@ def _release(member: Member, author: str, wall: float) -> Release:
 def _fencing_setup(context: RequestContext, state: Replicated) -> FencingConfig:
     nodes = frozenset(each.name for each in state.members)
     return read_fencing_config(
-        state.configuration, context.backend.fence_traits(), nodes=nodes
+        state.configuration,
+        context.backend.fence_traits(),
+        nodes=nodes,
+        is_pair=is_pair(state.full_members),
     )
 
 

@@ -20,6 +20,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
+from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
@@ -42,6 +43,12 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
 TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
+
+REBOOTS_MAX, REBOOT_WINDOW = 3, 3600.0
+"""A partner that was fenced this often within these seconds is left off next time.
+
+A backoff, as in larger clusters, would let the node that keeps failing win the race.
+"""
 
 
 def lost_partner(context: Context) -> Member | None:
@@ -223,15 +230,7 @@ class TwoNodeTakeover:
             return
         configuration = self._state.configuration
         if self._fencing.can_fence(partner, self._state):
-            self._apply(
-                StartFencing(
-                    target=partner,
-                    action=configuration.properties.default_fence_action,
-                    reason=f"{context.node} and {partner} lost contact",
-                    author=context.node,
-                    wall=context.wall,
-                )
-            )
+            self._apply(_fencing_of(partner, replace(context, state=self._state)))
         elif not self._has_warned and not starts_all_without_quorum(configuration):
             self._has_warned = True
             text = (
@@ -261,3 +260,25 @@ class TwoNodeTakeover:
         proposal = Proposal(request="", command=command)
         self._state, reply = apply(self._state, self._state.index + 1, proposal)
         return reply
+
+
+def _fencing_of(partner: NodeName, context: Context) -> StartFencing:
+    action = context.state.configuration.properties.default_fence_action
+    reason = f"{context.node} and {partner} lost contact"
+    recent = sum(
+        abs(context.wall - each.ended_wall) < REBOOT_WINDOW
+        for each in context.state.fencings
+        if (each.target, each.state) == (partner, FencingState.SUCCEEDED)
+        and each.stops_resources
+        and not each.by_operator
+    )
+    if recent >= REBOOTS_MAX:
+        action = FenceAction.OFF
+        reason += f"; {partner} stays off after {recent} fencings within an hour"
+    return StartFencing(
+        target=partner,
+        action=action,
+        reason=reason,
+        author=context.node,
+        wall=context.wall,
+    )

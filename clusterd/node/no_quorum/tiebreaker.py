@@ -12,7 +12,7 @@ from zlib import crc32
 
 from clusterd.coordinator.membership import Context
 from clusterd.model.agent import AgentName
-from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Operation
@@ -26,7 +26,7 @@ from clusterd.node.inputs import TiebreakerAnswered
 from clusterd.node.settings import NodeSettings
 from clusterd.state.command import SetTiebreaker
 from clusterd.state.held_resources import leased_resources
-from clusterd.state.node_priority import node_priorities
+from clusterd.state.node_priority import preferred_survivor
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 
@@ -242,15 +242,9 @@ def _wanted_round(state: Replicated) -> TiebreakerRound | None:
 def _is_claim_due(silence: float, context: Context) -> bool:
     """Give the node with more to lose a head start, and time before its lease ends."""
     state, lease = context.state, context.timing.lease
-    partner, own = partner_of(state, context.node), state.member(context.node)
-    if silence <= lease * FIRST_CLAIM or partner is None or own is None:
+    if silence <= lease * FIRST_CLAIM:
         return False
-    priorities = node_priorities(state)
-
-    def weight(node: NodeName) -> tuple[int, int]:
-        return priorities[node], len(leased_resources(state, node))
-
-    ours, theirs = weight(own.name), weight(partner.name)
-    if (ours, partner.raft_id) > (theirs, own.raft_id):
+    if preferred_survivor(state) == context.node:
         return True
-    return silence > (lease * SECOND_CLAIM if ours[1] else context.timing.evicts_after)
+    is_idle = not leased_resources(state, context.node)
+    return silence > (context.timing.evicts_after if is_idle else lease * SECOND_CLAIM)

@@ -83,7 +83,7 @@ def test_stopped_device_is_disabled() -> None:
 def test_priority_delay_applies_only_to_two_nodes() -> None:
     configuration = Configuration(properties=Properties(priority_fencing_delay=15.0))
 
-    two = read_fencing_config(configuration, {}, nodes=NODES)
+    two = read_fencing_config(configuration, {}, nodes=NODES, is_pair=True)
     three = read_fencing_config(configuration, {}, nodes=NODES | {node(3)})
 
     assert two.configure.settings.priority_delay == 15.0

@@ -72,10 +72,11 @@ def test_overrun_and_unknown_device_are_errors() -> None:
 def test_two_nodes_without_a_delay_get_a_warning() -> None:
     site = Site((switch("ipmi"),))
     pair = frozenset({node(1), node(2)})
+    site.settings = Settings(is_pair=True)
     site.feed(site.configuration(nodes=pair))
 
     bare = configuration_warnings(site.fencer.registry)
-    site.settings = Settings(priority_delay=10.0)
+    site.settings = Settings(is_pair=True, priority_delay=10.0)
     site.feed(site.configuration(nodes=pair))
     delayed = configuration_warnings(site.fencer.registry)
 

@@ -13,7 +13,9 @@ from tests.unit.node.pairs import KINDS, pair, power_off, problems, status
 
 SETTINGS = {
     **KINDS,
-    "fabric": KINDS["fence"].replace("params:", "meta: {provides: unfencing}, params:"),
+    "fabric": KINDS["fence"].replace(
+        "params:", "meta: {extra: {provides: unfencing}}, params:"
+    ),
     "device for n2": KINDS["fence"].replace("n1 n2", "n2"),
 }
 THIRD_NODES = ("voter", "witness", "non-voter", "pending")

@@ -45,7 +45,7 @@ def test_node_is_switched_on_once_after_its_release(build) -> None:
     world.until(lambda: bool(seen), 15.0)
     world.run(2.0)
 
-    assert _actions(world) == ["off", "status", "on"]
+    assert _actions(world) == ["status"] * (build is _two) + ["off", "status", "on"]
     assert seen == [MemberState.OFFLINE]
     assert world.state(world.leader()).fencings[-1].power_on is FencingState.SUCCEEDED
 

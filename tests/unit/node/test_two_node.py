@@ -252,7 +252,7 @@ def test_survivor_does_not_fence_itself_while_it_cannot_fence_its_partner(
 
     world.run(120.0)
 
-    assert set(_shots(world)) == {partner}
+    assert {each.target for each in world.fenced} == {partner}
 
 
 def test_confirmation_applies_only_to_the_partner() -> None:

@@ -127,6 +127,8 @@ async def wait(
         reached = _drained(balancer, server)
     elif (remote := context.backend.remote_name()) is not None:
         reached = _settled_on(context, remote)
+    elif (own := state.member(context.backend.live().node)) and own.is_witness:
+        reached = _is_idle(context)
     else:
         reached = _converged(context, obstacles, since if only_affected else 0)
     while True:
@@ -183,6 +185,17 @@ def _settled_on(context: RequestContext, node: NodeName) -> Condition:
         active = [history_name(e.instance) for e in histories if may_be_active(e)]
         tops = ((state.configuration.top_of(name), name) for name in active)
         return not any(top and is_managed(top, name, state) for top, name in tops)
+
+    return reached
+
+
+def _is_idle(context: RequestContext) -> Condition:
+    """Return what a witness can know: it has no planner, and nothing to drain."""
+
+    async def reached(state: Replicated) -> bool:
+        live = context.backend.live()
+        is_idle = live.has_majority and not is_recovering(state, live)
+        return is_idle or in_standby(live.node, state)
 
     return reached
 

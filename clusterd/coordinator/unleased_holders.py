@@ -11,7 +11,6 @@ from dataclasses import replace
 
 from clusterd.coordinator.membership import (
     Context,
-    has_rebooted,
     is_reachable,
     report_of,
 )
@@ -93,10 +92,10 @@ def _is_unconfirmed(context: Context, member: Member, took_over_at: float) -> bo
 
 
 def _keeps(context: Context, member: Member) -> bool:
+    """Tell whether it may run them; after a reboot it may have started them alone."""
     return (
         is_reachable(context, member)
         and not report_of(context, member).has_stopped_unleased
-        and not has_rebooted(context, member)
     )
 
 

@@ -117,8 +117,9 @@ class Peers:
         peer.tiebreaker = renew.tiebreaker
         peer.evicted = renew.evicted
         peer.has_stopped_unleased = renew.has_stopped_unleased
-        if renew.lineage is not None and renew.lineage.takeovers:
-            peer.takeovers = renew.lineage.takeovers[-1].number
+        if renew.lineage is not None:  # A crash can undo a takeover.
+            known = renew.lineage.takeovers
+            peer.takeovers = known[-1].number if known else 0
         if renew.covers_remotes:
             refusals = {each.node: each for each in renew.refusals}
             report = RemoteReport(at=now, heard=renew.heard, refusals=refusals)
@@ -152,7 +153,8 @@ class Peers:
 
     def mark_fenced(self, name: NodeName) -> None:
         """Treat a fenced node as never heard, so old heartbeats cannot readmit it."""
-        self.get(name).ever_heard = False
+        peer = self.get(name)
+        peer.ever_heard, peer.takeovers = False, 0
 
     def ages(self, names: Iterable[NodeName], now: float) -> dict[NodeName, float]:
         """Return for how long each of `names` has been silent (seconds)."""

@@ -115,3 +115,7 @@ watchdog enforced it."""
 ISOLATED_RESTART_FORMAT = 5
 """A restart request outlasts the report of a node that kept the instance running while
 it was isolated. Before, that report dropped the request."""
+
+OVERRIDE_FORMAT = 5
+"""One of two nodes can continue with a log that may be outdated, and the other rejoins.
+Before, that needed `cluster recover`, which removes the other."""

@@ -21,6 +21,10 @@ class Takeover:
     number: int
     raft_id: int
     term: int
+    overrides: int = 0
+    """The Raft ID of a member whose log may have had more (`OVERRIDE_FORMAT`)."""
+    covers_term: int = 0
+    """This log is past that member's, as long as that one ends in this term."""
 
 
 Takeovers = tuple[Takeover, ...]
@@ -33,15 +37,38 @@ class Lineage:
 
     takeovers: Takeovers = ()
     leader_term: int = 0
+    is_waiting: bool = False
+    """It is one of two nodes, and commits nothing without the other."""
+    served_wall: float | None = None
+    """If it is the only voter of two nodes: the Unix time of its last event."""
 
 
-def with_takeover(takeovers: Takeovers, raft_id: int, term: int) -> Takeovers:
+def with_takeover(
+    takeovers: Takeovers,
+    raft_id: int,
+    term: int,
+    overrides: int = 0,
+    covers_term: int = 0,
+) -> Takeovers:
     """Return the list after one more takeover."""
     number = takeovers[-1].number + 1 if takeovers else 1
-    added = Takeover(number=number, raft_id=raft_id, term=term)
+    added = Takeover(
+        number=number,
+        raft_id=raft_id,
+        term=term,
+        overrides=overrides,
+        covers_term=covers_term,
+    )
     return (*takeovers, added)[-TAKEOVERS_KEPT:]
 
 
 def have_forked(ours: Takeovers, theirs: Takeovers) -> bool:
     """Tell whether each log has had a takeover that the other has not."""
     return any(a.number == b.number and a != b for a in ours for b in theirs)
+
+
+def missed_override(raft_id: int, own: Takeovers, other: Takeovers) -> Takeover | None:
+    """Return the latest takeover by which the `other` log overrode a member's own."""
+    oldest = own[0].number if own else 0
+    found = (e for e in reversed(other) if e.overrides and e.overrides == raft_id)
+    return next((e for e in found if e.number >= oldest and e not in own), None)

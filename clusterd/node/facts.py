@@ -10,6 +10,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.names import NodeName
 from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.node.settings import NodeSettings
+from clusterd.safety.pair_mode import Mode
 from clusterd.state.local_view import LocalView, TakeoverView
 from clusterd.state.replicated import Replicated
 
@@ -54,6 +55,7 @@ class Facts:
     longest_gap: float = 0.0
     longest_write: float = 0.0
     """With `longest_gap`, as in `state.vitals.Conditions`."""
+    pair_mode: Mode = Mode.NO_PAIR
     takeover: TakeoverView | None = None
     tiebreaker: dict[NodeName, TiebreakerReport] = field(default_factory=dict)
     isolated: Replicated | None = None
@@ -84,6 +86,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         diverged=facts.diverged,
         write_times=facts.write_times,
         broken_links=facts.broken_links,
+        pair_mode=facts.pair_mode,
         takeover=facts.takeover,
         tiebreaker=facts.tiebreaker,
         isolated=facts.isolated,

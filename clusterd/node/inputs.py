@@ -248,6 +248,8 @@ class StopRequested:
 class RemovalReported:
     """A peer refuses this node, because the cluster has removed it."""
 
+    reporter: NodeName
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TiebreakerAnswered:

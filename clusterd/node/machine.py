@@ -27,7 +27,7 @@ from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
 from clusterd.model.format_changes import LINEAGE_FORMAT
 from clusterd.model.helper import Helper
-from clusterd.model.lineage import Lineage, have_forked
+from clusterd.model.lineage import Lineage
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -93,6 +93,7 @@ from clusterd.node.inputs import (
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
 from clusterd.node.no_quorum.divergence import DivergenceWatch, has_diverged
 from clusterd.node.no_quorum.isolation import Isolation, is_private_plan
+from clusterd.node.no_quorum.override import Verdict
 from clusterd.node.no_quorum.pair import Pair, PairOutput
 from clusterd.node.no_quorum.recovery import recover
 from clusterd.node.no_quorum.silence import Silence
@@ -197,7 +198,7 @@ class NodeMachine:
             settings,
             self._driver,
             self._state_machine,
-            self._membership,
+            self._context,
             self._silence,
             rng,
         )
@@ -282,7 +283,7 @@ class NodeMachine:
         if self.state.format < LINEAGE_FORMAT:
             return None
         term = self._driver.term if self._live_leader(self._now) else 0
-        return Lineage(takeovers=self.state.takeovers, leader_term=term)
+        return self._pair.lineage(term)
 
     def is_rival(self, peer: NodeName, theirs: Lineage | None) -> bool:
         """Tell whether a removed peer has a diverged log, and no successor."""
@@ -324,6 +325,7 @@ class NodeMachine:
             broken_links=self._membership.broken_links(now),
             longest_gap=self._membership.longest_gap.value(now),
             longest_write=self._write_timer.longest.value(now),
+            pair_mode=self._pair.mode(context),
             takeover=self._pair.view(context),
             tiebreaker=self._pair.tiebreaker_reports(context),
             isolated=self._isolation.state,
@@ -464,10 +466,8 @@ class NodeMachine:
                 self.state.is_remote(sender)
             ):
                 return []  # The transport should not have let it through.
-            case RaftReceived(message=message) if have_forked(
-                self.state.takeovers, message.takeovers
-            ):
-                return []  # It may arrive before the heartbeat that reports this.
+            case RaftReceived(message=message) if self._pair.drops(message):
+                return []
             case RaftReceived(sender=sender, message=message):
                 # Drop messages with a false sender ID, and those addressed to a removed
                 # member that had this node's name.
@@ -518,7 +518,8 @@ class NodeMachine:
                 self._pair.begin_stop(self._now)
                 self._isolation.begin_stop()
                 return self._tick()
-            case RemovalReported():
+            case RemovalReported(reporter):
+                self._pair.on_removed(reporter)
                 return self._isolation.on_removed()
             case Planned(correlation_id=correlation_id, transition=transition):
                 self._planner.on_plan(correlation_id, self._now)
@@ -583,7 +584,9 @@ class NodeMachine:
             session=renew.session,
             sequence=renew.sequence,
             sent_at=renew.sent_at,
-            granted=is_granted and self._driver.is_log_verified,
+            granted=is_granted
+            and self._driver.is_log_verified
+            and self._driver.may_lead,
             raft_id=self.settings.raft_id,
             voters=self._driver.voters,
             leader=leader or "",
@@ -606,11 +609,15 @@ class NodeMachine:
         return self._route(self._fencing.examine_remotes(context, members))
 
     def _on_link_message(self, sender: NodeName, message: LinkMessage) -> list[Effect]:
+        verdict, outputs = self._pair.on_heartbeat(sender, message)
+        if verdict is Verdict.SETTLING:
+            return self._route(iter(outputs))
+        is_rival = verdict is Verdict.DIVERGED
         intercepted = self._divergence.intercept(
-            sender, message, self.state, self.settings, self._now
+            sender, message, self.state, self.settings, self._now, is_rival=is_rival
         )
         if intercepted is not None:
-            return intercepted
+            return [*self._route(iter(outputs)), *intercepted]
         acks = link_effects(self._membership.receive(sender, message, self._now))
         if isinstance(message, RenewAck):
             # Those after the majority add nothing, once they have verified the log.

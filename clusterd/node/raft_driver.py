@@ -213,7 +213,12 @@ class RaftDriver:
         self._has_stepped = False
         self._snapshots: dict[int, float] = {}
         self._voters: tuple[ConfState, Voters] | None = None
-        self._has_been_in_sync = False
+        self.has_been_in_sync = False
+        self.has_taken_over = False
+        """Whether this daemon has called `force_single_voter`."""
+        self.may_lead = True
+        """If false, Raft's timers stand still, so this node begins no election."""
+        self._preview: tuple[Replicated, tuple[int, int], Replicated] | None = None
         self.saved = saved_position(settings.raft_id, restored)
         """The term, vote and last entry known to be durable on this node."""
         self._is_new = not self.member_ids  # A joining node; the leader fills its log.
@@ -347,7 +352,8 @@ class RaftDriver:
 
     def campaign(self) -> None:
         """Begin an election now, unless this node is a candidate already."""
-        if self.is_log_verified and self._raft.status().role is not Role.CANDIDATE:
+        is_ready = self.is_log_verified and self.may_lead
+        if is_ready and self._raft.status().role is not Role.CANDIDATE:
             self._raft.campaign()
 
     def schedule_first_election(self) -> None:
@@ -377,10 +383,10 @@ class RaftDriver:
 
     def tick(self) -> None:
         """Advance Raft by one tick, once the log is verified."""
-        if not self.is_log_verified:
+        if not self.is_log_verified or not self.may_lead:
             return
         self._raft.tick()
-        self._has_been_in_sync = self._has_been_in_sync or self._raft.is_in_sync
+        self.has_been_in_sync = self.has_been_in_sync or self._raft.is_in_sync
 
     def send_heartbeats(self) -> None:
         """As leader, send Raft heartbeats now instead of at a later tick."""
@@ -399,18 +405,15 @@ class RaftDriver:
         with suppress(ProposalDroppedError):
             self._raft.propose(*data)
 
-    def why_incomplete(self, *, needs_sync: bool = True) -> str:
-        """Return why the local log may lack a committed entry; empty if it cannot.
+    @property
+    def is_writing_snapshot(self) -> bool:
+        """Whether a leader's snapshot is about to replace the state."""
+        return any(each.snapshot for each in self._pending_writes)
 
-        Without `needs_sync`, the caller must know that no peer has taken over.
-        """
-        if needs_sync and not self._has_been_in_sync:
-            return "this node has not seen a Raft leader since it started"
-        if any(each.snapshot for each in self._pending_writes):
-            return "this node is still writing a Raft snapshot"
-        if self._state_machine.voter_changes or len(self.voters) > 1:
-            return "a change of the voters is unfinished"
-        return ""
+    @property
+    def is_changing_voters(self) -> bool:
+        """Whether the log ends in an unfinished change of the Raft configuration."""
+        return bool(self._state_machine.voter_changes) or len(self.voters) > 1
 
     def preview_log(self) -> Replicated:
         """Return the state after applying the whole local log, committed or not.
@@ -418,23 +421,38 @@ class RaftDriver:
         Other nodes may have committed more, and some of these entries may never have
         been committed.
         """
-        first = self._state_machine.state.index + 1
-        entries = self._raft.entries(first, self._raft.status().last_index)
+        state, last = self._state_machine.state, self._raft.status().last_index
+        entries = self._raft.entries(state.index + 1, last)
+        end, known = (last, entries[-1].term if entries else 0), self._preview
+        if known is not None and known[0] is state and known[1] == end:
+            return known[2]
         plain = (
             e if e.kind is EntryKind.NORMAL else replace(e, data=b"") for e in entries
         )
-        return self._state_machine.preview(tuple(plain))
+        self._preview = (state, end, self._state_machine.preview(tuple(plain)))
+        return self._preview[2]
 
-    def force_single_voter(self, state: Replicated) -> RaftOutput:
+    def force_single_voter(
+        self, state: Replicated, *, overrides: int = 0, covers: Saved | None = None
+    ) -> RaftOutput:
         """Become the only voter and replace the whole log with `state`.
 
         Only `node.no_quorum` may call this. Later writes are ordered after this one, so
         nothing waits for it, and `saved` does not advance until one of them completes.
+
+        `overrides`: the Raft ID of a member whose log may have more. `covers`: the end
+        of that log, if it is known.
         """
         index = state.index
-        term = self._raft.term + TERM_GAP
+        term = max(self._raft.term, covers.term if covers else 0) + TERM_GAP
         if state.format >= LINEAGE_FORMAT:
-            takeovers = with_takeover(state.takeovers, self._settings.raft_id, term)
+            takeovers = with_takeover(
+                state.takeovers,
+                self._settings.raft_id,
+                term,
+                overrides,
+                covers.last_term if covers else 0,
+            )
             state = replace(state, takeovers=takeovers)
         hard_state = HardState(term=term, vote=0, commit=index)
         alone = ConfState(voters=(self._settings.raft_id,))
@@ -444,7 +462,7 @@ class RaftDriver:
             Restored(hard_state=hard_state, snapshot=snapshot)
         )
         self._raft.set_heartbeat_ticks(self._heartbeat_ticks)
-        self.is_log_verified = True
+        self.is_log_verified = self.has_taken_over = True
         self._raft.campaign()  # No other node can win.
         self._pending_writes.clear()
         self._unsaved_commit = None

@@ -21,7 +21,7 @@ class GoesOnWithAnOldLog(NodeMachine):
 
     def start(self, now: float, wall: float) -> list[Effect]:
         """Mark the log as in sync."""
-        self._driver._has_been_in_sync = True  # noqa: SLF001  # The bug.
+        self._driver.has_been_in_sync = True
         return super().start(now, wall)
 
 
@@ -67,7 +67,7 @@ class RenewsAmongThree(NodeMachine):
 
 
 class _WaitsFromLastAck(Pair):
-    def on_log_applied(self, now: float) -> None:
+    def _restart_lease_waits(self, now: float) -> None:
         pass
 
 

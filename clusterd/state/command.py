@@ -408,6 +408,8 @@ class Release:
     proof: Proof
     author: str = ""
     wall: float = 0.0
+    overrides_quorum: bool = False
+    """The node's partner continues even with an outdated log (`OVERRIDE_FORMAT`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -102,12 +102,13 @@ class FreshnessDocument(TypedDict):
 
 
 class QuorumDocument(TypedDict):
-    """The votes that this node can currently reach."""
+    """The votes that this node can currently reach; in a pair, also its mode."""
 
     has: bool
     votes: int
     expected: int
     reachable: list[str]
+    pair_mode: NotRequired[str]
 
 
 class ConfigDocument(TypedDict):

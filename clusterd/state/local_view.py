@@ -13,6 +13,7 @@ from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberKind
 from clusterd.model.names import NodeName
 from clusterd.model.tiebreaker import TiebreakerReport
+from clusterd.safety.pair_mode import TABLE, Mode, Way
 from clusterd.safety.timing import REMOTE
 from clusterd.state.replicated import Replicated
 
@@ -127,21 +128,38 @@ class Link:
         return "the peer's certificate" in self.trouble
 
 
-RECOVER_HINT = (
-    "start or reconnect the other node; only if it is permanently off: clusterctl"
-    " cluster recover"
-)
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeoverView:
     """What one of two nodes does about its silent partner (`no_quorum.takeover`)."""
 
     partner: NodeName
     obstacle: str = ""
-    """Why neither fencing nor `confirm-off` lets it continue alone; usually empty."""
+    """Why it does not simply fence the partner and continue; usually empty."""
+    ways: tuple[Way, ...] = TABLE[Mode.SURVIVOR].ways
     fencings: tuple[Fencing, ...] | None = None
     """The fencing history with its attempts, which are not committed."""
+
+    def accepts_confirmation(self, *, has_override: bool) -> bool:
+        """Tell whether `confirm-off` lets the node continue."""
+        is_overridden = has_override and Way.OVERRIDE in self.ways
+        return is_overridden or Way.CONFIRMATION in self.ways
+
+    @property
+    def hint(self) -> str:
+        """The command that the node will accept."""
+        name = self.partner
+        back, command = (
+            f"start or reconnect {name}",
+            f"clusterctl node confirm-off {name}",
+        )
+        if Way.CONFIRMATION in self.ways:
+            return f"{back}; if you are certain that {name} is off: {command}"
+        if Way.OVERRIDE in self.ways:
+            return (
+                f"{back}; if you are certain that {name} is off, and accept losing the"
+                f" changes and data that only it has: {command} --override quorum"
+            )
+        return f"{back}; only if it is permanently off: clusterctl cluster recover"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -200,6 +218,7 @@ class LocalView:
     """The seconds that a write of the Raft log takes on each full member."""
     broken_links: frozenset[tuple[NodeName, NodeName]] = frozenset()
     """Pairs of other members that we hear; the first does not hear the second."""
+    pair_mode: Mode = Mode.NO_PAIR
     takeover: TakeoverView | None = None
     tiebreaker: Mapping[NodeName, TiebreakerReport] = field(default_factory=dict)
     isolated: Replicated | None = None
@@ -221,7 +240,7 @@ class LocalView:
     @property
     def has_majority(self) -> bool:
         """Tell whether a majority is reachable, even if no leader is elected yet."""
-        if self.removal:
+        if self.removal or (self.takeover is not None and not self.has_quorum):
             return False
         has_leader = self.has_quorum or self.is_catching_up
         if self.is_remote:  # The voters that it reaches may not reach each other.

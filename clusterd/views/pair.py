@@ -17,7 +17,7 @@ from clusterd.model.pair import (
 from clusterd.state.documents import ProblemDocument, WaitDocument
 from clusterd.state.held_resources import held_resources
 from clusterd.state.isolation import has_exit_bans
-from clusterd.state.local_view import RECOVER_HINT, LocalView, TakeoverView
+from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
@@ -85,17 +85,6 @@ def two_holders_note(state: Replicated) -> str:
     return (
         f"a partition can give two holders of {abbreviate(names)}: with `on-doubt:"
         " start`, a node that hears no other starts them without quorum"
-    )
-
-
-def takeover_hint(takeover: TakeoverView) -> str:
-    """Return only the commands that the node will accept."""
-    if takeover.obstacle:
-        return RECOVER_HINT.replace("the other node", takeover.partner)
-    name = takeover.partner
-    return (
-        f"start or reconnect {name}; if you are certain that {name} is off: clusterctl"
-        f" node confirm-off {name}"
     )
 
 

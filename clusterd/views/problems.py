@@ -55,7 +55,7 @@ from clusterd.views.fencing import fencing_problems
 from clusterd.views.lease_end import observed_state, still_running
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
-from clusterd.views.pair import survivor_problems, takeover_hint, tiebreaker_problems
+from clusterd.views.pair import survivor_problems, tiebreaker_problems
 from clusterd.views.problem_document import problem
 from clusterd.views.promotion import (
     outdated_hint,
@@ -260,7 +260,9 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
     hint = _quorum_hint(local, unseen)
     if local.takeover is not None:
         cause = "; ".join(filter(None, (cause, local.takeover.obstacle)))
-        hint = takeover_hint(local.takeover)
+        hint = local.takeover.hint
+        if not unseen:
+            text = f"{local.node} starts nothing until {local.takeover.partner} answers"
     for each in local.links:
         if each.peer in unseen and each.is_rejected:
             # The peer runs, so neither a recovery nor a confirmation may be advised.

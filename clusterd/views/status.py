@@ -18,6 +18,7 @@ from clusterd.model.status import (
     Operation,
     describe_constraint,
 )
+from clusterd.safety.pair_mode import Mode
 from clusterd.state.documents import (
     ConfigDocument,
     Health,
@@ -230,12 +231,15 @@ def _coordinator(replicated: Replicated, local: LocalView) -> NodeName | None:
 
 def _quorum(local: LocalView) -> QuorumDocument:
     reachable = local.reachable_voters()
-    return {
+    document: QuorumDocument = {
         "has": local.has_majority,
         "votes": len(reachable),
         "expected": len(local.voters),
         "reachable": list(reachable),
     }
+    if local.pair_mode is not Mode.NO_PAIR:
+        document["pair_mode"] = local.pair_mode.value
+    return document
 
 
 def _config(replicated: Replicated) -> ConfigDocument:

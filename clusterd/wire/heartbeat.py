@@ -125,15 +125,25 @@ def lineage_to_wire(lineage: Lineage | None) -> peers_pb2.Lineage | None:
     if lineage is None:
         return None
     takeovers = takeovers_to_wire(lineage.takeovers)
-    return peers_pb2.Lineage(takeovers=takeovers, leader_term=lineage.leader_term)
+    return peers_pb2.Lineage(
+        takeovers=takeovers,
+        leader_term=lineage.leader_term,
+        is_waiting=lineage.is_waiting,
+        served_wall=lineage.served_wall,
+    )
 
 
 def lineage_from_wire(wire: peers_pb2.Renew | peers_pb2.Hello) -> Lineage | None:
     """Return the lineage in a protobuf message, if it has one."""
     if not wire.HasField("lineage"):
         return None
-    takeovers = takeovers_from_wire(wire.lineage.takeovers)
-    return Lineage(takeovers=takeovers, leader_term=wire.lineage.leader_term)
+    found = wire.lineage
+    return Lineage(
+        takeovers=takeovers_from_wire(found.takeovers),
+        leader_term=found.leader_term,
+        is_waiting=found.is_waiting,
+        served_wall=found.served_wall if found.HasField("served_wall") else None,
+    )
 
 
 def _tiebreaker_to_wire(

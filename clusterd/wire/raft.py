@@ -59,14 +59,20 @@ def estimate_size(message: Message) -> int:
         state = message.snapshot.conf_state
         members = state.voters + state.learners + state.voters_outgoing
         snapshot = len(message.snapshot.data) + 64 + 20 * len(members)
-    takeovers = 36 * len(message.takeovers)
+    takeovers = 58 * len(message.takeovers)
     return _MESSAGE_HEAD + entries + snapshot + len(message.context) + takeovers
 
 
 def takeovers_to_wire(takeovers: Takeovers) -> list[raft_pb2.Takeover]:
     """Return the takeovers of a log as protobuf."""
     return [
-        raft_pb2.Takeover(number=each.number, raft_id=each.raft_id, term=each.term)
+        raft_pb2.Takeover(
+            number=each.number,
+            raft_id=each.raft_id,
+            term=each.term,
+            overrides=each.overrides,
+            covers_term=each.covers_term,
+        )
         for each in takeovers
     ]
 
@@ -74,7 +80,16 @@ def takeovers_to_wire(takeovers: Takeovers) -> list[raft_pb2.Takeover]:
 def takeovers_from_wire(wire: Iterable[raft_pb2.Takeover]) -> Takeovers:
     """Return the takeovers in a protobuf message."""
     return tuple(
-        [Takeover(number=e.number, raft_id=e.raft_id, term=e.term) for e in wire]
+        [
+            Takeover(
+                number=e.number,
+                raft_id=e.raft_id,
+                term=e.term,
+                overrides=e.overrides,
+                covers_term=e.covers_term,
+            )
+            for e in wire
+        ]
     )
 
 

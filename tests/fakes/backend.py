@@ -53,6 +53,7 @@ from clusterd.net.tls import (
 )
 from clusterd.node.no_quorum.recovery import without_others
 from clusterd.policy.plan import plan
+from clusterd.safety.pair_mode import Mode
 from clusterd.state.apply import apply
 from clusterd.state.command import (
     AddMember,
@@ -79,7 +80,8 @@ from clusterd.state.file_reports import FileQuery, FileReport, FileState, NodeFi
 from clusterd.state.formats import FORMAT
 from clusterd.state.haproxy_reports import Balancer, Server
 from clusterd.state.load_balancers.followed import running_proxy
-from clusterd.state.local_view import LocalView
+from clusterd.state.local_view import LocalView, TakeoverView
+from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
@@ -303,8 +305,11 @@ class FakeBackend:
         members = self.replicated.members
         names = frozenset(each.name for each in members)
         others = names - {self.node} if self.has_quorum else frozenset[NodeName]()
+        lost = None if self.has_quorum else partner_of(self.replicated, self.node)
         return LocalView(
             node=self.node,
+            pair_mode=Mode.SURVIVOR if lost else Mode.NO_PAIR,
+            takeover=lost and TakeoverView(partner=lost.name),
             has_quorum=self.has_quorum and not self.is_electing,
             freshness=self.freshness,
             heartbeat_ages=dict.fromkeys(others, 0.1),

@@ -96,6 +96,13 @@ class PackagedPair:
         subprocess.run([*node.nsenter_command(), "systemctl", "reboot"], check=False)
         self.wait("the reboot", lambda: len(node.resets) > boots or self.site.fenced)
 
+    def shut_down(self, node: Host) -> None:
+        """Shut a host down cleanly. The lab boots it again, so then cut its power."""
+        self.site.fenced.clear()
+        self.reboot(node)
+        node.power_off()
+        assert self.site.fenced == []
+
     def is_served(self) -> bool:
         request = ("curl", "-fsm1", "--noproxy", "*", f"http://{ADDRESS}/")
         done = subprocess.run([*self.rack.on_switch, *request], check=False)

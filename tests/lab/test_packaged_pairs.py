@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.node.no_quorum.silence import FIRST_CONTACT_WAIT
 from scripts.lab.storm.faults import FAULTS
 from tests.lab.debian import can_install_packages, clusterd_package
 from tests.lab.packaged_pair import packaged_pair
@@ -74,6 +75,34 @@ class PairWithFailover(AnyPair):
             pair.restore()
 
 
+class PairWithOverride(AnyPair):
+    def test_outdated_node_serves_after_a_blackout_and_the_other_rejoins(self, pair):
+        holder, idle = pair.restore()
+        pair.shut_down(idle)
+        pair.shut_down(holder)
+        idle.power_on()
+        line = f"node confirm-off {holder.name} --override quorum"
+        pair.wait("the hint", lambda: line in json.dumps(pair.status(idle)))
+        time.sleep(FIRST_CONTACT_WAIT)
+        assert pair.holders() == []
+
+        pair.site.ctl(f"{line} --yes", node=idle.name)
+
+        pair.await_service()
+        with pair.lossless("return of the repaired node"):
+            assert pair.restore() == (idle, holder)
+
+    def test_node_that_went_down_last_boots_alone_and_fences_none(self, pair):
+        holder, idle = pair.restore()
+        pair.shut_down(idle)
+        pair.shut_down(holder)
+
+        holder.power_on()
+
+        pair.await_service()
+        assert pair.site.fenced == []
+
+
 class TestWitness(PairWithFailover):
     has_witness = True
 
@@ -81,8 +110,16 @@ class TestWitness(PairWithFailover):
     def configure(_):
         return {}
 
+    def test_witness_shuts_down_without_waiting_for_a_drain(self, pair):
+        pair.restore()
+        witness = pair.rack.hosts[2]
+        with pair.lossless("shutdown of the witness"):
+            pair.shut_down(witness)
+        witness.power_on()
+        pair.restore()
 
-class TestFenceDevice(PairWithFailover):
+
+class TestFenceDevice(PairWithFailover, PairWithOverride):
     @staticmethod
     def configure(_):
         """One device for each node, which must not run there, as with IPMI."""
@@ -118,6 +155,16 @@ class TestFenceDevice(PairWithFailover):
             pair.site.ctl(f"online {idle.name} --yes", node=holder.name)
             pair.restore()
 
+    def test_holder_wins_a_partition_after_an_outage_of_the_devices(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("partition", may_fence=[idle.name]):
+            with pair.power.lock:
+                heal = FAULTS["partition"].inject(idle, holder)
+                time.sleep(PAST_THE_LEASE + 4.0)
+            pair.wait("the takeover", lambda: pair.status(holder)["quorum"]["has"])
+            heal()
+        assert pair.site.fenced == [idle.name]
+
     def test_survivor_shows_failed_fencing_and_accepts_node_fence(self, pair):
         holder, idle = pair.restore()
 
@@ -143,7 +190,7 @@ class TestFenceDevice(PairWithFailover):
         pair.await_service()
 
 
-class TestShare(PairWithFailover):
+class TestShare(PairWithFailover, PairWithOverride):
     @staticmethod
     def configure(rack):
         (rack.shared / "share").mkdir()
@@ -184,8 +231,18 @@ class TestAvailable(PairWithFailover):
         with pair.lossless("boot of the other"):
             assert pair.restore() == (idle, holder)
 
+    def test_only_voter_that_boots_leaves_the_address_on_its_peer(self, pair):
+        holder, idle = pair.restore()
+        pair.shut_down(idle)
+        time.sleep(PAST_THE_LEASE)
+        pair.shut_down(holder)
+        idle.power_on()
+        pair.await_service()
+        with pair.lossless("boot of the only voter"):
+            assert pair.restore() == (idle, holder)
 
-class TestBare(AnyPair):
+
+class TestBare(PairWithOverride):
     @staticmethod
     def configure(_):
         return NO_FENCING
@@ -212,15 +269,20 @@ class TestBare(AnyPair):
         time.sleep(PAST_THE_LEASE)
 
         assert pair.holders() == []
-        assert "confirm-off" not in json.dumps(pair.status(holder)["problems"])
+        assert "--override quorum" in json.dumps(pair.status(holder)["problems"])
         pair.restore()
 
-    def test_node_that_was_the_only_voter_boots_alone_and_serves(self, pair):
+    def test_removed_node_that_boots_starts_nothing(self, pair):
         holder, idle = pair.restore()
-        idle.run("systemctl", "stop", "clusterd-drain", "clusterd")
-        idle.power_off()
-        holder.power_off()
+        pair.shut_down(idle)
+        pair.shut_down(holder)
+        idle.power_on()
+        pair.wait("the daemon", lambda: "no-quorum" in pair.problems(idle))
+        pair.site.ctl("cluster recover --yes", node=idle.name)
+        pair.await_service()
 
         holder.power_on()
 
-        pair.await_service()
+        pair.wait("the report", lambda: "node-removed" in pair.problems(holder))
+        time.sleep(FIRST_CONTACT_WAIT + PAST_THE_LEASE)
+        assert pair.holders() == [idle]

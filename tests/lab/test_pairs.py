@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
+from clusterd.node.no_quorum.silence import FIRST_CONTACT_WAIT
 from scripts.lab.cluster import DAEMON
 from scripts.lab.faults import GUARD
 from scripts.lab.switch import paths_among
@@ -89,6 +90,27 @@ def test_stopped_daemon_leaves_its_peer_quorum_and_gets_its_vote_back(pair: Serv
 
     assert cluster.holder(cluster.status_of(idle), "new") is holder
     pair.assert_uninterrupted(began)
+
+
+def test_node_without_a_vote_serves_after_an_override_and_its_peer_rejoins(pair):
+    holder, idle = pair.configure(GROUP)
+    idle.send_signal(signal.SIGTERM, DAEMON)
+    pair.wait("the daemon's exit", lambda: not idle.pids(DAEMON))
+    pair.cut_power(idle)
+    pair.cut_power(holder)
+    pair.boot(idle)
+    pair.wait("the report", lambda: "no-quorum" in pair.problems(idle))
+    time.sleep(FIRST_CONTACT_WAIT)
+
+    words = ("node", "confirm-off", holder.name, "--override=quorum", "--yes")
+    pair.cluster.ctl(idle, *words)
+
+    pair.wait("the start", lambda: pair.holders.now == (idle.name,))
+    pair.await_service()
+    returned = boot_now()
+    pair.boot(holder)
+    pair.await_all_votes()
+    pair.assert_uninterrupted(returned)
 
 
 def test_tiebreaker_on_a_share_fails_over_after_a_power_cut(pair: Service) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from clusterd.api.access_file import parse_access_file
 from clusterd.api.tls_client import TlsClient
-from clusterd.model.membership import TWO_NODES
+from clusterd.model.pair import TWO_NODES
 from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process

@@ -44,7 +44,6 @@ from clusterd.state.fencing_documents import (
     TargetDocument,
 )
 from clusterd.state.held_resources import trusted_watchdog
-from clusterd.state.local_view import RECOVER_HINT
 from clusterd.state.membership import is_releasable
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
@@ -200,10 +199,13 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
 
 
 @methods.add("confirm-off", Role.ADMIN, web=Web.CLUSTER)
-async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
+async def confirm_off(
+    context: RequestContext, *, node: str, override: Texts = ()
+) -> ChangeAnswer:
     """Confirm manually that a lost node is powered off, allowing recovery.
 
-    With two voters this also works without quorum: this node then continues alone.
+    In a pair this also works without quorum: this node then continues alone. If its log
+    may be outdated, `override` must list `quorum`.
     """
     live, state = context.backend.live(), context.state()
     if live.has_majority:
@@ -215,16 +217,21 @@ async def confirm_off(context: RequestContext, *, node: str) -> ChangeAnswer:
         raise no_quorum(live)
     if live.reaches(member.name):
         raise not_safe(f"{node} is not off: it is still sending heartbeats")
-    if live.takeover is not None and live.takeover.obstacle:
-        raise request_error(
-            "E-NO-QUORUM", live.takeover.obstacle, RECOVER_HINT, Exit.NOT_SAFE
-        )
-    release = _release(member, context.request.author, context.backend.now_wall())
+    if (view := live.takeover) is None:
+        raise no_quorum(live)
+    if not view.accepts_confirmation(has_override="quorum" in override):
+        raise request_error("E-NO-QUORUM", view.obstacle, view.hint, Exit.NOT_SAFE)
+    release = replace(
+        _release(member, context.request.author, context.backend.now_wall()),
+        overrides_quorum=not view.accepts_confirmation(has_override=False),
+    )
     index = state.index
     if not context.is_dry_run:
         reply = await context.await_change(context.backend.propose(release))
         index = require_accepted(reply).index
     summary = f"{node} is now treated as fenced; {live.node} continues alone"
+    if release.overrides_quorum:
+        summary += f", without the changes and data that only {node} has"
     change = Change(commands=(release,), summary=(summary,))
     return change_response(context, change, index, plan=None)
 

@@ -126,8 +126,20 @@ def show(session: Session, name: str) -> None:
 
 @node.command("confirm-off")
 @click.argument("name", shell_complete=complete_nodes)
+@click.option(
+    "--override",
+    type=click.Choice(["quorum"]),
+    multiple=True,
+    help="In a pair, continue although this node has booted alone or has no vote. The"
+    " changes and data that only NAME has are lost when it rejoins.",
+)
 @change_command
-def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
+def confirm_off(
+    session: Session,
+    name: str,
+    override: tuple[str, ...],
+    **options: Unpack[ChangeOptions],
+) -> int:
     """Confirm that a lost node is powered off, so that its resources can fail over.
 
     This is manual fencing. If the node is still running, its resources may run on two
@@ -141,7 +153,10 @@ def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -
         f"pass --yes if you are certain that {name} is off",
         expected=name,
     )
-    return run_change(session, "confirm-off", {"node": name}, options)
+    args: dict[str, Json] = {"node": name}
+    if override:  # An older daemon does not know it.
+        args["override"] = list(override)
+    return run_change(session, "confirm-off", args, options)
 
 
 @node.command()

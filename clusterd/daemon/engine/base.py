@@ -382,7 +382,7 @@ class BaseEngine(ABC, Generic[M_co]):
             text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
             self._log(Note(name="removed", level=Level.ERROR, text=text))
         self._removal_reporter = reporter
-        self._feed(RemovalReported())
+        self._feed(RemovalReported(reporter))
 
     def _on_runner(self, event: ExecutorInput) -> None:
         if isinstance(event, AgentExited) and self._agent_calls.handle_exit(event):

@@ -88,11 +88,16 @@ class DivergenceWatch:
         state: Replicated,
         settings: NodeSettings,
         now: float,
+        *,
+        is_rival: bool = False,
     ) -> list[Effect] | None:
-        """Handle the heartbeat of a diverged peer; return None for any other."""
+        """Handle the heartbeat of a diverged peer; return None for any other.
+
+        `is_rival`: an override has made it one, although the lineages have not forked.
+        """
         effects: list[Effect] = []
         if isinstance(message, Renew):
-            if not has_diverged(state, sender, message.lineage):
+            if not is_rival and not has_diverged(state, sender, message.lineage):
                 # A crash can undo a takeover that was not yet durable.
                 self._contacts.pop(sender, None)
                 return None

@@ -1,28 +1,35 @@
-"""The rules for two voters: the lease, the vote during an absence, and the takeover.
+"""Act on this node's mode (`safety.pair_mode`): its lease, its vote and its takeover.
 
 Two voters commit nothing without each other. So neither can start the other's resources
 just because time has passed, and a node may renew its own lease, until its log says
 that this has changed. See docs/decisions/node-pair-lease.md.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 from itertools import chain
 from typing import TypeAlias
 
 from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits
-from clusterd.membership.machine import MembershipMachine
+from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.model.agent import AgentName
-from clusterd.model.format_changes import PAIR_FORMAT
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.format_changes import OVERRIDE_FORMAT, PAIR_FORMAT
+from clusterd.model.lineage import Lineage, have_forked
+from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
-from clusterd.model.tiebreaker import TiebreakerReport, TiebreakerRound
+from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.node.effects import Respond
 from clusterd.node.inputs import ClientRequest, TiebreakerAnswered
+from clusterd.node.no_quorum.boot_check import BootCheck
+from clusterd.node.no_quorum.override import OverrideWatch, Verdict, override
+from clusterd.node.no_quorum.pair_facts import FactCollector
 from clusterd.node.no_quorum.silence import Silence
 from clusterd.node.no_quorum.takeover import (
+    TOO_EARLY,
     TakeoverOutput,
     TwoNodeTakeover,
     with_eviction,
@@ -32,10 +39,24 @@ from clusterd.node.no_quorum.tiebreaker import Tiebreaker, TiebreakerOutput
 from clusterd.node.raft_driver import RaftDriver, RaftOutput
 from clusterd.node.settings import NodeSettings
 from clusterd.node.state_machine import StateMachine
-from clusterd.state.command import Release, SetTiebreaker, SetVote, StartFencing
+from clusterd.raft.message import Message
+from clusterd.safety.pair_mode import (
+    TABLE,
+    Exit,
+    Mode,
+    PairFacts,
+    Round,
+    Rule,
+    Vote,
+    Way,
+    mode_of,
+    renews_alone,
+)
+from clusterd.state.command import Release, SetVote, StartFencing
 from clusterd.state.local_view import TakeoverView
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Refusal, Refused, Reply, not_safe
 
 REPROPOSE_INTERVAL = 2.0
 
@@ -45,40 +66,117 @@ PairOutput: TypeAlias = (
 
 
 class Pair:
-    """Applies those rules on one node; with other voters, it does nothing."""
+    """Applies the table on one node; in other clusters, it does almost nothing."""
 
     def __init__(
         self,
         settings: NodeSettings,
         driver: RaftDriver,
         log: StateMachine,
-        membership: MembershipMachine,
+        context: Callable[[], Context],
         silence: Silence,
         rng: RandomSource,
     ) -> None:
         self._name, self._raft_id = settings.name, settings.raft_id
-        self._driver, self._log, self._membership = driver, log, membership
+        self._driver, self._log, self._context = driver, log, context
         self._silence = silence
-        self._takeover = TwoNodeTakeover(driver, rng, self._tiebreaker_obstacle)
+        self._takeover = TwoNodeTakeover(
+            driver, rng, lambda: Way.FENCING in self._rule(context()).ways
+        )
         self._tiebreaker = Tiebreaker(settings)
+        self._boot_check = BootCheck(self._tiebreaker, settings.instance)
+        self._overrides = OverrideWatch(driver)
+        self._collector = FactCollector(driver, log, self._tiebreaker, self._overrides)
         self._voters = frozenset().union(*driver.voters)
         self._armed = ""
         self._is_stopping = False
         self._vote_due = self._campaign_due = float("-inf")
+
+    # The mode.
+
+    def _facts(self, context: Context) -> PairFacts:
+        return self._collector.facts(context)
+
+    def mode(self, context: Context) -> Mode:
+        """Return this node's row of the table."""
+        return mode_of(self._facts(context))
+
+    def _rule(self, context: Context) -> Rule:
+        return TABLE[self.mode(context)]
+
+    def _update_raft(self) -> None:
+        self._driver.may_lead = (
+            not self.is_needed or self._rule(self._context()).may_lead
+        )
+
+    def on_removed(self, reporter: NodeName) -> None:
+        """Record a report of this node's removal, unless it comes from a witness."""
+        member = self._log.state.member(reporter)
+        if member is not None and not member.is_witness:
+            self._collector.removal_reporter = reporter
+            self._update_raft()
+
+    # Messages.
+
+    def lineage(self, leader_term: int) -> Lineage:
+        """Return what this node tells its peers about its log."""
+        state = self._log.state
+        plain = Lineage(takeovers=state.takeovers, leader_term=leader_term)
+        if state.format < OVERRIDE_FORMAT or partner_of(state, self._name) is None:
+            return plain
+        if self._collector.vote() is not Vote.ONLY:
+            return replace(plain, is_waiting=True)
+        return replace(
+            plain,
+            is_waiting=not self._rule(self._context()).may_lead,
+            served_wall=state.history[-1].at_wall if state.history else 0.0,
+        )
+
+    def drops(self, message: Message) -> bool:
+        """Tell whether Raft must not get a message, which may precede any heartbeat."""
+        if not self._driver.may_lead and self.mode(self._context()) is Mode.REMOVED:
+            return True
+        ours, theirs = self._log.state.takeovers, message.takeovers
+        return ours != theirs and (
+            have_forked(ours, theirs) or self._overrides.drops(message, self.lineage(0))
+        )
+
+    def on_heartbeat(
+        self, sender: NodeName, message: LinkMessage
+    ) -> tuple[Verdict, list[RaftOutput | Note]]:
+        """Settle an override, if the sender's log is the other side of one."""
+        is_refusal = not isinstance(message, Renew) and message.has_diverged
+        if is_refusal and not self._driver.may_lead:
+            # A partner that has removed this node sends no heartbeats of its own.
+            self._overrides.note_rival(self._context().now)
+        if (
+            not isinstance(message, Renew)
+            or message.sender != sender
+            or message.lineage is None
+            or (
+                message.lineage.takeovers == self._log.state.takeovers
+                and not self._overrides.is_superseded
+            )
+        ):
+            return Verdict.UNDISPUTED, []
+        found = self._overrides.on_heartbeat(message, self.lineage(0), self._context())
+        self._update_raft()
+        return found
 
     # The lease.
 
     @property
     def renews_alone(self) -> bool:
         """Whether no other node can act on the end of this node's lease."""
-        return (
-            self._driver.is_in_every_majority
-            and self._log.state.format >= PAIR_FORMAT
-            and self._contested_round() is None
-            and not self._has_missed_a_takeover()
-        )
+        is_possible = self._driver.is_in_every_majority  # Spares larger clusters.
+        return is_possible and renews_alone(self._facts(self._context()))
 
     def on_log_applied(self, now: float) -> None:
+        """React to new entries, voters or a new log."""
+        self._restart_lease_waits(now)
+        self._update_raft()
+
+    def _restart_lease_waits(self, now: float) -> None:
         """Count the peers' leases from now, if they may have renewed alone so far.
 
         They stopped when they appended the change, which is before it was applied here.
@@ -87,30 +185,8 @@ class Pair:
         armed = current.token if current and current.is_armed else ""
         voters = frozenset().union(*self._driver.voters)
         if voters != self._voters or armed not in ("", self._armed):
-            self._membership.assume_acknowledged(now)
+            self._context().membership.assume_acknowledged(now)
         self._voters, self._armed = voters, armed
-
-    def _contested_round(self) -> TiebreakerRound | None:
-        """Return a round, applied or only appended, that the partner may have won."""
-        appended = (
-            each.round
-            for each in self._log.commands()
-            if isinstance(each, SetTiebreaker)
-        )
-        return next(
-            (
-                each
-                for each in (self._log.state.tiebreaker, *appended)
-                if each and each.is_armed and each.token != self._tiebreaker.won
-            ),
-            None,
-        )
-
-    def _has_missed_a_takeover(self) -> bool:
-        """Tell whether a peer has continued alone, wrongly told that we were off."""
-        state, peers = self._log.state, self._membership.peers
-        ours = state.takeovers[-1].number if state.takeovers else 0
-        return any(peers.get(e.name).takeovers > ours for e in state.full_members)
 
     # Timers.
 
@@ -122,6 +198,7 @@ class Pair:
             len(state.full_members) <= 2
             or state.configuration.properties.tiebreaker is not None
             or state.tiebreaker is not None
+            or self._collector.removal_reporter is not None
             or self._tiebreaker.report is not None
             or any(each.is_vote_suspended for each in state.full_members)
         )
@@ -133,20 +210,47 @@ class Pair:
         yield from self._tiebreaker.maintain(
             context, has_quorum=has_quorum, is_coordinator=is_coordinator
         )
-        self._membership.tiebreaker = self._tiebreaker.report
+        context.membership.tiebreaker = self._tiebreaker.report
         if (partner := partner_of(context.state, self._name)) is not None:
-            if (contested := self._contested_round()) is not None:
+            if (contested := self._collector.contested_round()) is not None:
                 silence = self._silence.of(partner.name, context.now)
                 yield from self._tiebreaker.claim(contested, silence, context)
             self._campaign_on_contact(partner, context)
+            yield from self._check_after_boot(partner, context)
         if context.now >= self._vote_due and (change := self._vote_change(context)):
             self._vote_due = context.now + REPROPOSE_INTERVAL
             yield change
         yield from self._continue_alone(self._claimed_state(context))
+        self._update_raft()
+
+    def _is_lost(self, partner: Member, context: Context) -> bool:
+        silence = self._silence.of(partner.name, context.now)
+        is_silent = silence > context.timing.evicts_after
+        return is_silent and not self._overrides.is_heard(context)
+
+    def _check_after_boot(
+        self, partner: Member, context: Context
+    ) -> Iterator[PairOutput]:
+        if self._driver.may_lead or not self._is_lost(partner, context):
+            return
+        if Way.CHECK not in self._rule(context).ways:
+            return
+        if proof := self._boot_check.proof(partner.name, context):
+            yield self._end_asking(f"{partner.name} does not answer, and {proof}")
+        else:
+            yield from self._boot_check.ask(partner.name, context)
+
+    def _end_asking(self, why: str) -> Note:
+        self._collector.is_checked = True
+        self._tiebreaker.replace_unless_found(self._log.state.tiebreaker)
+        self._update_raft()
+        self._driver.campaign()
+        text = f"{why}; this node continues as the only voter"
+        return Note(name="alone", level=Level.NOTICE, text=text)
 
     def _campaign_on_contact(self, partner: Member, context: Context) -> None:
         """Spare the election timeout when the partner is back; one of the two asks."""
-        peer, own = self._membership.peers.get(partner.name), self._driver.saved
+        peer, own = context.membership.peers.get(partner.name), self._driver.saved
         if peer.saved is None or context.now - peer.heard_since > context.timing.loss:
             return
         # Its last heartbeat may have been queued before it stepped down. If it still
@@ -167,27 +271,13 @@ class Pair:
 
     def may_stop(self, context: Context) -> bool:
         """Tell whether waiting any longer would not help the partner."""
-        partner = partner_of(context.state, self._name)
-        if partner is None or not is_reachable(context, partner):
+        if context.state.format < PAIR_FORMAT:
             return True
-        members = context.state.full_members
-        wanted = frozenset(each.raft_id for each in members if each.has_vote)
-        has_left_votes = all(half <= wanted for half in context.voters)
-        return has_left_votes and not self._can_suspend(context)
+        return self._rule(context).exit is Exit.AT_ONCE
 
     def _can_suspend(self, context: Context) -> bool:
-        state = context.state
-        partner, own = partner_of(state, self._name), state.member(self._name)
-        return (
-            state.format >= PAIR_FORMAT
-            and own is not None
-            and own.has_vote
-            and partner is not None
-            and partner.has_vote
-            and partner.state is MemberState.ONLINE
-            and not state.fencing_of(partner.name)
-            and is_reachable(context, partner)
-        )
+        is_supported = context.state.format >= PAIR_FORMAT
+        return is_supported and self._rule(context).exit is Exit.SUSPEND_VOTE
 
     def _vote_change(self, context: Context) -> SetVote | None:
         own = context.state.member(self._name)
@@ -206,12 +296,29 @@ class Pair:
     # Fencing and `confirm-off`.
 
     def view(self, context: Context) -> TakeoverView | None:
-        """Describe the takeover for `status`."""
-        return self._takeover.view(context)
+        """Describe the takeover for `status`; None unless the partner is missed."""
+        partner = partner_of(context.state, self._name)
+        if partner is None or is_reachable(context, partner):
+            return None
+        mode = self.mode(context)
+        rule = TABLE[mode]
+        if not rule.ways or (mode is Mode.ASKING and not context.membership.boot):
+            return None
+        obstacle, report = rule.obstacle, self._tiebreaker.report
+        if mode in (Mode.ROUND_OPEN, Mode.ASKING) and report and report.fault:
+            obstacle += f"; the tie-breaker reports: {report.fault}"
+        has_override = context.state.format >= OVERRIDE_FORMAT
+        return TakeoverView(
+            partner=partner.name,
+            obstacle=obstacle,
+            ways=tuple(e for e in rule.ways if has_override or e is not Way.OVERRIDE),
+            fencings=self._takeover.fencings,
+        )
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
         """Store the capabilities read from the fence agents' metadata."""
         self._takeover.set_traits(traits)
+        self._boot_check.traits = traits
 
     def take_over(self, context: Context) -> Iterator[PairOutput]:
         """Fence a lost partner, and continue alone once it is off."""
@@ -223,6 +330,7 @@ class Pair:
         self, run: str, answer: Answer, context: Context
     ) -> Iterator[PairOutput]:
         """Process the result of a fence agent's call."""
+        self._boot_check.on_agent_result(run, answer, context.now)
         if self._takeover.is_active and not self._driver.leader:
             yield from self._takeover.on_agent_result(run, answer, context)
         yield from self.take_over(context)
@@ -231,14 +339,45 @@ class Pair:
         self, request: ClientRequest, context: Context
     ) -> Iterator[PairOutput] | None:
         """Handle `confirm-off` or a fencing without quorum; None for other requests."""
-        command = request.command
-        if self._driver.leader or not isinstance(command, Release | StartFencing):
+        command, has_leader = request.command, bool(self._driver.leader)
+        if not isinstance(command, Release | StartFencing):
             return None
-        if isinstance(command, StartFencing) and not self._takeover.is_active:
+        view = self.view(context)
+        outputs: Iterable[PairOutput]
+        if isinstance(command, Release) and view and Way.FENCING not in view.ways:
+            outputs, reply = self._confirm(command, view, context)
+        elif not has_leader and (
+            isinstance(command, Release) or self._takeover.is_active
+        ):
+            reply = self._takeover.submit(command, context)
+            outputs = self.take_over(context)
+        else:
             return None
-        reply = self._takeover.submit(command, context)
         response = Respond(correlation_id=request.correlation_id, reply=reply)
-        return chain(self.take_over(context), [response])
+        return chain(outputs, [response])
+
+    def _confirm(
+        self, command: Release, view: TakeoverView, context: Context
+    ) -> tuple[list[PairOutput], Reply]:
+        """Handle `confirm-off` on a node that may have been superseded."""
+        partner = context.state.member(command.node)
+        if partner is None or partner.name != view.partner:
+            return [], not_safe(f"{command.node} is not the lost one of the two voters")
+        if not view.accepts_confirmation(has_override=command.overrides_quorum):
+            return [], Refused(
+                why=Refusal.NO_QUORUM, text=view.obstacle, hint=view.hint
+            )
+        if not self._is_lost(partner, context) or self._driver.is_writing_snapshot:
+            return [], TOO_EARLY
+        output: PairOutput
+        if Way.CONFIRMATION in view.ways:
+            output = self._end_asking(
+                f"{command.author} confirms that {partner.name} is off"
+            )
+        else:
+            self._overrides.is_superseded = False
+            output = override(command, self._driver, context)
+        return [output], Accepted(index=self._log.state.index)
 
     def _continue_alone(self, state: Replicated | None) -> Iterator[RaftOutput]:
         if state is not None:
@@ -258,7 +397,7 @@ class Pair:
         found = {self._name: self._tiebreaker.report}
         partner = partner_of(context.state, self._name)
         if partner is not None and is_reachable(context, partner):
-            found[partner.name] = self._membership.peers.get(partner.name).tiebreaker
+            found[partner.name] = context.membership.peers.get(partner.name).tiebreaker
         return {name: each for name, each in found.items() if each is not None}
 
     def _claimed_state(self, context: Context) -> Replicated | None:
@@ -266,35 +405,19 @@ class Pair:
 
         The partner is then lost, and the coordinator waits for its lease as usual.
         """
-        current = context.state.tiebreaker
-        if current is None or current.token != self._tiebreaker.won:
-            return None
         partner = partner_of(context.state, self._name)
         if (
             partner is None
-            or not current.is_armed
-            or context.voters != (frozenset(current.voters),)
-            or self._silence.of(partner.name, context.now)
-            <= context.timing.evicts_after
-            # If the partner has applied a later round, it may be renewing alone.
-            or any(isinstance(each, SetTiebreaker) for each in self._log.commands())
+            or not self._tiebreaker.won
+            or not self._is_lost(partner, context)
         ):
             return None
-        state = self._driver.preview_log()
-        is_incomplete = self._driver.why_incomplete(needs_sync=False)
-        if is_incomplete or partner_of(state, self._name) is None:
+        facts = self._facts(context)
+        if facts.round is not Round.WON or Way.CLAIM not in TABLE[mode_of(facts)].ways:
             return None
+        state = self._driver.preview_log()
         # The partner has not renewed alone under this round.
         self._voters = frozenset({self._raft_id})
         return without_vote_of(
             with_eviction(state, partner.name, context), partner.name
         )
-
-    def _tiebreaker_obstacle(self) -> str:
-        if (contested := self._contested_round()) is None:
-            return ""
-        if contested.token == self._tiebreaker.lost:
-            return "the other node has claimed the tie-breaker, and may have continued"
-        report = self._tiebreaker.report
-        fault = f": {report.fault}" if report and report.fault else ""
-        return f"this node has not claimed the tie-breaker {contested.location}{fault}"

@@ -48,25 +48,26 @@ def without_others(
 
     Remote members are kept, but evicted.
     """
-    members = tuple(
-        replace(each, has_vote=True, is_vote_suspended=False)
-        if each.name == node
-        else each
-        for each in state.members
-    )
     # The log may end with a `Destroy` that was never committed. Recovery overrides it.
-    state = replace(state, members=members, destroyed_by="")
+    state = replace(with_vote_of(state, node), destroyed_by="")
     for member in state.full_members:
         if member.name == node:
             continue
         for command in _removal_commands(member, author, wall):
             proposal = Proposal(request="", command=command)
             state, _ = apply(state, state.index + 1, proposal)
-    state = _with_remotes_evicted(state, wall)
+    state = with_remotes_evicted(state, wall)
     return replace(state, next_raft_id=state.next_raft_id + RAFT_ID_GAP)
 
 
-def _with_remotes_evicted(state: Replicated, wall: float) -> Replicated:
+def with_vote_of(state: Replicated, node: NodeName) -> Replicated:
+    """Return the state in which `node` has a vote."""
+    if (member := state.member(node)) is None:
+        return state
+    return state.with_member(replace(member, has_vote=True, is_vote_suspended=False))
+
+
+def with_remotes_evicted(state: Replicated, wall: float) -> Replicated:
     """Mark each remote member as lost and unprobed, in a session that it never had.
 
     The lost entries may have started anything there. Its exclusive resources therefore

@@ -7,7 +7,7 @@ either node may be lost or in a newer session there. Only the partner matters.
 
 No committed entry is lost, because both logs contain it. Both nodes cannot continue
 either: the fenced one restarts, and a node that has not been in sync with a leader
-since it started fences nobody (`RaftDriver.why_incomplete`). This corresponds to
+since it started fences nobody (`Mode.STARTED_ALONE`). This corresponds to
 Corosync's `wait_for_all`. If the fencing was only claimed, see `no_quorum.divergence`.
 """
 
@@ -15,12 +15,12 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias
 
-from clusterd.coordinator.membership import Context, is_reachable
+from clusterd.coordinator.membership import Context
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
-from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
@@ -37,13 +37,17 @@ from clusterd.state.command import (
     Release,
     StartFencing,
 )
-from clusterd.state.local_view import RECOVER_HINT, TakeoverView
 from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
 TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
 
+TOO_EARLY = Refused(
+    why=Refusal.NO_QUORUM,
+    text="the other node has not been silent for long enough yet",
+    hint="repeat the command",
+)
 REBOOTS_MAX, REBOOT_WINDOW = 3, 3600.0
 """A partner that was fenced this often within these seconds is left off next time.
 
@@ -92,11 +96,10 @@ class TwoNodeTakeover:
     """Tries to fence the lost partner until that succeeds or the partner returns."""
 
     def __init__(
-        self, driver: RaftDriver, rng: RandomSource, obstacle: Callable[[], str]
+        self, driver: RaftDriver, rng: RandomSource, may_fence: Callable[[], bool]
     ) -> None:
-        """`obstacle` returns why the partner may have taken over without fencing us."""
-        self._driver = driver
-        self._other_obstacle = obstacle
+        """`may_fence` tells whether the node's mode allows a takeover."""
+        self._driver, self._may_fence = driver, may_fence
         self._fencing = FencingDriver(rng, is_racing=True)
         self._origin: Replicated | None = None
         self._state: Replicated | None = None
@@ -118,32 +121,10 @@ class TwoNodeTakeover:
         is_off = partner.state is MemberState.OFFLINE
         return without_vote_of(self._state, partner.name) if is_off else None
 
-    def view(self, context: Context) -> TakeoverView | None:
-        """Describe the attempt for `status`; None unless one of two nodes is silent."""
-        partner = partner_of(context.state, context.node)
-        if partner is None or is_reachable(context, partner):
-            return None
-        own = context.state.member(context.node)
-        if own is not None and context.voters == (frozenset({own.raft_id}),):
-            return None
-        return TakeoverView(
-            partner=partner.name,
-            obstacle=self._obstacle(context),
-            fencings=None if self._state is None else self._state.fencings,
-        )
-
-    def _obstacle(self, context: Context) -> str:
-        """Return why this node must not take over even if the partner is off."""
-        own = context.state.member(context.node)
-        if own is None or not any(own.raft_id in half for half in context.voters):
-            return "this node has no vote, so the other may have continued without it"
-        if why := self._other_obstacle():
-            return why
-        if why := self._driver.why_incomplete():
-            return f"{why}, so the other node may have committed changes that it lacks"
-        if partner_of(self._driver.preview_log(), context.node) is None:
-            return "the addition or removal of a node is unfinished"
-        return ""
+    @property
+    def fencings(self) -> tuple[Fencing, ...] | None:
+        """The fencing history with this attempt; None without one."""
+        return None if self._state is None else self._state.fencings
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
         """Store the capabilities read from the fence agents' metadata."""
@@ -164,10 +145,7 @@ class TwoNodeTakeover:
         """
         partner = self._update_attempt(context)
         if partner is None:
-            if obstacle := self._obstacle(context):
-                return Refused(why=Refusal.NO_QUORUM, text=obstacle, hint=RECOVER_HINT)
-            text = "the other node has not been silent for a whole lease yet"
-            return Refused(why=Refusal.NO_QUORUM, text=text, hint="repeat the command")
+            return TOO_EARLY
         node = command.node if isinstance(command, Release) else command.target
         if node != partner.name:
             return not_safe(f"{node} is not the lost one of the two voters")
@@ -195,7 +173,7 @@ class TwoNodeTakeover:
     def _update_attempt(self, context: Context) -> Member | None:
         """Start, restart or cancel the attempt; return the partner if there is one."""
         lost = None if self._driver.leader else lost_partner(context)
-        is_possible = lost is not None and not self._obstacle(context)
+        is_possible = lost is not None and self._may_fence()
         state = self._driver.preview_log() if is_possible else None
         partner = state.member(lost.name) if state and lost else None
         if partner is None or state is None:

@@ -66,6 +66,9 @@ class Tiebreaker:
         self.report: TiebreakerReport | None = None
         self.won = self.lost = ""
         """The tokens of the latest rounds that this node has won and lost."""
+        self.found = ""
+        """The latest round that a monitor has found in the storage."""
+        self._doubted = ""
 
     def maintain(
         self, context: Context, *, has_quorum: bool, is_coordinator: bool
@@ -106,6 +109,16 @@ class Tiebreaker:
         ):
             yield from self._call(Call.CLAIM, armed, context)
 
+    def find_round(self, context: Context) -> Iterator[TiebreakerOutput]:
+        """Check whether the current round still exists; `found` has the result."""
+        if (current := context.state.tiebreaker) is not None:
+            yield from self._call(Call.MONITOR, current, context)
+
+    def replace_unless_found(self, current: TiebreakerRound | None) -> None:
+        """Have a new round made, which destroys one that the partner may have."""
+        if current is not None and current.token != self.found:
+            self._doubted = current.token
+
     def on_answer(
         self, answer: TiebreakerAnswered, context: Context
     ) -> Iterator[TiebreakerOutput]:
@@ -125,6 +138,8 @@ class Tiebreaker:
         if call is Call.PREPARE and is_decided:
             self._proposed_at = float("-inf")
             yield SetTiebreaker(round=used)
+        if call is Call.MONITOR and is_decided:
+            self.found = used.token
         if call is Call.CLAIM and is_decided:
             yield self._record_claim(used, has_won=status == 0)
         old = self.report
@@ -160,6 +175,8 @@ class Tiebreaker:
         self, current: TiebreakerRound, wanted: TiebreakerRound | None, context: Context
     ) -> TiebreakerRound | None:
         """Return what should replace the current round; that itself for no change."""
+        if current.token == self._doubted:
+            return None
         if wanted is not None and len(wanted.voters) == 1 and current.token == self.won:
             return current  # The loser has yet to find out that it is claimed.
         if wanted != replace(current, token="", is_armed=False):

@@ -6,9 +6,12 @@ from dataclasses import dataclass, field
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Json
 from clusterd.model.user import Role
+from clusterd.safety.pair_mode import TABLE, Way
 from clusterd.state.documents import StatusDocument
 
-_TWO_NODES = 2
+_CONFIRMING_MODES = {
+    mode.value for mode, rule in TABLE.items() if Way.CONFIRMATION in rule.ways
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -193,6 +196,9 @@ def allowed_actions(role: Role, status: StatusDocument) -> dict[str, Action]:
         if role.includes(each.role)
         and (
             quorum["has"]
-            or (each.is_for_two_node_takeover and quorum["expected"] == _TWO_NODES)
+            or (
+                each.is_for_two_node_takeover
+                and quorum.get("pair_mode") in _CONFIRMING_MODES
+            )
         )
     }

@@ -143,12 +143,16 @@ class TiebreakerReport(_message.Message):
     def __init__(self, token: _Optional[str] = ..., has_won_test: _Optional[bool] = ..., is_used_up: _Optional[bool] = ..., fault: _Optional[str] = ...) -> None: ...
 
 class Lineage(_message.Message):
-    __slots__ = ("takeovers", "leader_term")
+    __slots__ = ("takeovers", "leader_term", "is_waiting", "served_wall")
     TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
     LEADER_TERM_FIELD_NUMBER: _ClassVar[int]
+    IS_WAITING_FIELD_NUMBER: _ClassVar[int]
+    SERVED_WALL_FIELD_NUMBER: _ClassVar[int]
     takeovers: _containers.RepeatedCompositeFieldContainer[_raft_pb2.Takeover]
     leader_term: int
-    def __init__(self, takeovers: _Optional[_Iterable[_Union[_raft_pb2.Takeover, _Mapping]]] = ..., leader_term: _Optional[int] = ...) -> None: ...
+    is_waiting: bool
+    served_wall: float
+    def __init__(self, takeovers: _Optional[_Iterable[_Union[_raft_pb2.Takeover, _Mapping]]] = ..., leader_term: _Optional[int] = ..., is_waiting: _Optional[bool] = ..., served_wall: _Optional[float] = ...) -> None: ...
 
 class Saved(_message.Message):
     __slots__ = ("raft_id", "term", "vote", "last_term", "last_index")

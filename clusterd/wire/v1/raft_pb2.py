@@ -24,27 +24,27 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1b\x63lusterd/wire/v1/raft.proto\x12\x10\x63lusterd.wire.v1\"\xe4\x02\n\x0bRaftMessage\x12/\n\x04kind\x18\x01 \x01(\x0e\x32!.clusterd.wire.v1.RaftMessageKind\x12\n\n\x02to\x18\x02 \x01(\x04\x12\x0e\n\x06sender\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x10\n\x08log_term\x18\x05 \x01(\x04\x12\r\n\x05index\x18\x06 \x01(\x04\x12(\n\x07\x65ntries\x18\x07 \x03(\x0b\x32\x17.clusterd.wire.v1.Entry\x12\x0e\n\x06\x63ommit\x18\x08 \x01(\x04\x12\x0c\n\x04vote\x18\t \x01(\x04\x12,\n\x08snapshot\x18\n \x01(\x0b\x32\x1a.clusterd.wire.v1.Snapshot\x12\x0e\n\x06reject\x18\x0b \x01(\x08\x12\x13\n\x0breject_hint\x18\x0c \x01(\x04\x12\x0f\n\x07\x63ontext\x18\r \x01(\x0c\x12-\n\ttakeovers\x18\x0e \x03(\x0b\x32\x1a.clusterd.wire.v1.Takeover\"9\n\x08Takeover\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12\x0f\n\x07raft_id\x18\x02 \x01(\x04\x12\x0c\n\x04term\x18\x03 \x01(\x04\"]\n\x05\x45ntry\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\x12)\n\x04kind\x18\x03 \x01(\x0e\x32\x1b.clusterd.wire.v1.EntryKind\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\"7\n\tHardState\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\x0c\n\x04vote\x18\x02 \x01(\x04\x12\x0e\n\x06\x63ommit\x18\x03 \x01(\x04\"q\n\tConfState\x12\x0e\n\x06voters\x18\x01 \x03(\x04\x12\x10\n\x08learners\x18\x02 \x03(\x04\x12\x17\n\x0fvoters_outgoing\x18\x03 \x03(\x04\x12\x15\n\rlearners_next\x18\x04 \x03(\x04\x12\x12\n\nauto_leave\x18\x05 \x01(\x08\"f\n\x08Snapshot\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12/\n\nconf_state\x18\x03 \x01(\x0b\x32\x1b.clusterd.wire.v1.ConfState\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c*\x83\x04\n\x0fRaftMessageKind\x12!\n\x1dRAFT_MESSAGE_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16RAFT_MESSAGE_KIND_PROP\x10\x01\x12\x19\n\x15RAFT_MESSAGE_KIND_APP\x10\x02\x12\x1e\n\x1aRAFT_MESSAGE_KIND_APP_RESP\x10\x03\x12\x1a\n\x16RAFT_MESSAGE_KIND_VOTE\x10\x04\x12\x1f\n\x1bRAFT_MESSAGE_KIND_VOTE_RESP\x10\x05\x12\x1a\n\x16RAFT_MESSAGE_KIND_SNAP\x10\x06\x12\x1f\n\x1bRAFT_MESSAGE_KIND_HEARTBEAT\x10\x07\x12$\n RAFT_MESSAGE_KIND_HEARTBEAT_RESP\x10\x08\x12%\n!RAFT_MESSAGE_KIND_TRANSFER_LEADER\x10\t\x12!\n\x1dRAFT_MESSAGE_KIND_TIMEOUT_NOW\x10\n\x12 \n\x1cRAFT_MESSAGE_KIND_READ_INDEX\x10\x0b\x12%\n!RAFT_MESSAGE_KIND_READ_INDEX_RESP\x10\x0c\x12\x1e\n\x1aRAFT_MESSAGE_KIND_PRE_VOTE\x10\r\x12#\n\x1fRAFT_MESSAGE_KIND_PRE_VOTE_RESP\x10\x0e*]\n\tEntryKind\x12\x15\n\x11\x45NTRY_KIND_NORMAL\x10\x00\x12\x1a\n\x16\x45NTRY_KIND_CONF_CHANGE\x10\x01\x12\x1d\n\x19\x45NTRY_KIND_CONF_CHANGE_V2\x10\x02\x62\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1b\x63lusterd/wire/v1/raft.proto\x12\x10\x63lusterd.wire.v1\"\xe4\x02\n\x0bRaftMessage\x12/\n\x04kind\x18\x01 \x01(\x0e\x32!.clusterd.wire.v1.RaftMessageKind\x12\n\n\x02to\x18\x02 \x01(\x04\x12\x0e\n\x06sender\x18\x03 \x01(\x04\x12\x0c\n\x04term\x18\x04 \x01(\x04\x12\x10\n\x08log_term\x18\x05 \x01(\x04\x12\r\n\x05index\x18\x06 \x01(\x04\x12(\n\x07\x65ntries\x18\x07 \x03(\x0b\x32\x17.clusterd.wire.v1.Entry\x12\x0e\n\x06\x63ommit\x18\x08 \x01(\x04\x12\x0c\n\x04vote\x18\t \x01(\x04\x12,\n\x08snapshot\x18\n \x01(\x0b\x32\x1a.clusterd.wire.v1.Snapshot\x12\x0e\n\x06reject\x18\x0b \x01(\x08\x12\x13\n\x0breject_hint\x18\x0c \x01(\x04\x12\x0f\n\x07\x63ontext\x18\r \x01(\x0c\x12-\n\ttakeovers\x18\x0e \x03(\x0b\x32\x1a.clusterd.wire.v1.Takeover\"a\n\x08Takeover\x12\x0e\n\x06number\x18\x01 \x01(\x04\x12\x0f\n\x07raft_id\x18\x02 \x01(\x04\x12\x0c\n\x04term\x18\x03 \x01(\x04\x12\x11\n\toverrides\x18\x04 \x01(\x04\x12\x13\n\x0b\x63overs_term\x18\x05 \x01(\x04\"]\n\x05\x45ntry\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\r\n\x05index\x18\x02 \x01(\x04\x12)\n\x04kind\x18\x03 \x01(\x0e\x32\x1b.clusterd.wire.v1.EntryKind\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\"7\n\tHardState\x12\x0c\n\x04term\x18\x01 \x01(\x04\x12\x0c\n\x04vote\x18\x02 \x01(\x04\x12\x0e\n\x06\x63ommit\x18\x03 \x01(\x04\"q\n\tConfState\x12\x0e\n\x06voters\x18\x01 \x03(\x04\x12\x10\n\x08learners\x18\x02 \x03(\x04\x12\x17\n\x0fvoters_outgoing\x18\x03 \x03(\x04\x12\x15\n\rlearners_next\x18\x04 \x03(\x04\x12\x12\n\nauto_leave\x18\x05 \x01(\x08\"f\n\x08Snapshot\x12\r\n\x05index\x18\x01 \x01(\x04\x12\x0c\n\x04term\x18\x02 \x01(\x04\x12/\n\nconf_state\x18\x03 \x01(\x0b\x32\x1b.clusterd.wire.v1.ConfState\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c*\x83\x04\n\x0fRaftMessageKind\x12!\n\x1dRAFT_MESSAGE_KIND_UNSPECIFIED\x10\x00\x12\x1a\n\x16RAFT_MESSAGE_KIND_PROP\x10\x01\x12\x19\n\x15RAFT_MESSAGE_KIND_APP\x10\x02\x12\x1e\n\x1aRAFT_MESSAGE_KIND_APP_RESP\x10\x03\x12\x1a\n\x16RAFT_MESSAGE_KIND_VOTE\x10\x04\x12\x1f\n\x1bRAFT_MESSAGE_KIND_VOTE_RESP\x10\x05\x12\x1a\n\x16RAFT_MESSAGE_KIND_SNAP\x10\x06\x12\x1f\n\x1bRAFT_MESSAGE_KIND_HEARTBEAT\x10\x07\x12$\n RAFT_MESSAGE_KIND_HEARTBEAT_RESP\x10\x08\x12%\n!RAFT_MESSAGE_KIND_TRANSFER_LEADER\x10\t\x12!\n\x1dRAFT_MESSAGE_KIND_TIMEOUT_NOW\x10\n\x12 \n\x1cRAFT_MESSAGE_KIND_READ_INDEX\x10\x0b\x12%\n!RAFT_MESSAGE_KIND_READ_INDEX_RESP\x10\x0c\x12\x1e\n\x1aRAFT_MESSAGE_KIND_PRE_VOTE\x10\r\x12#\n\x1fRAFT_MESSAGE_KIND_PRE_VOTE_RESP\x10\x0e*]\n\tEntryKind\x12\x15\n\x11\x45NTRY_KIND_NORMAL\x10\x00\x12\x1a\n\x16\x45NTRY_KIND_CONF_CHANGE\x10\x01\x12\x1d\n\x19\x45NTRY_KIND_CONF_CHANGE_V2\x10\x02\x62\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'clusterd.wire.v1.raft_pb2', _globals)
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
-  _globals['_RAFTMESSAGEKIND']._serialized_start=839
-  _globals['_RAFTMESSAGEKIND']._serialized_end=1354
-  _globals['_ENTRYKIND']._serialized_start=1356
-  _globals['_ENTRYKIND']._serialized_end=1449
+  _globals['_RAFTMESSAGEKIND']._serialized_start=879
+  _globals['_RAFTMESSAGEKIND']._serialized_end=1394
+  _globals['_ENTRYKIND']._serialized_start=1396
+  _globals['_ENTRYKIND']._serialized_end=1489
   _globals['_RAFTMESSAGE']._serialized_start=50
   _globals['_RAFTMESSAGE']._serialized_end=406
   _globals['_TAKEOVER']._serialized_start=408
-  _globals['_TAKEOVER']._serialized_end=465
-  _globals['_ENTRY']._serialized_start=467
-  _globals['_ENTRY']._serialized_end=560
-  _globals['_HARDSTATE']._serialized_start=562
-  _globals['_HARDSTATE']._serialized_end=617
-  _globals['_CONFSTATE']._serialized_start=619
-  _globals['_CONFSTATE']._serialized_end=732
-  _globals['_SNAPSHOT']._serialized_start=734
-  _globals['_SNAPSHOT']._serialized_end=836
+  _globals['_TAKEOVER']._serialized_end=505
+  _globals['_ENTRY']._serialized_start=507
+  _globals['_ENTRY']._serialized_end=600
+  _globals['_HARDSTATE']._serialized_start=602
+  _globals['_HARDSTATE']._serialized_end=657
+  _globals['_CONFSTATE']._serialized_start=659
+  _globals['_CONFSTATE']._serialized_end=772
+  _globals['_SNAPSHOT']._serialized_start=774
+  _globals['_SNAPSHOT']._serialized_end=876
 # @@protoc_insertion_point(module_scope)

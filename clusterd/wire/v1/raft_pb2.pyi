@@ -82,14 +82,18 @@ class RaftMessage(_message.Message):
     def __init__(self, kind: _Optional[_Union[RaftMessageKind, str]] = ..., to: _Optional[int] = ..., sender: _Optional[int] = ..., term: _Optional[int] = ..., log_term: _Optional[int] = ..., index: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., commit: _Optional[int] = ..., vote: _Optional[int] = ..., snapshot: _Optional[_Union[Snapshot, _Mapping]] = ..., reject: _Optional[bool] = ..., reject_hint: _Optional[int] = ..., context: _Optional[bytes] = ..., takeovers: _Optional[_Iterable[_Union[Takeover, _Mapping]]] = ...) -> None: ...
 
 class Takeover(_message.Message):
-    __slots__ = ("number", "raft_id", "term")
+    __slots__ = ("number", "raft_id", "term", "overrides", "covers_term")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     RAFT_ID_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    COVERS_TERM_FIELD_NUMBER: _ClassVar[int]
     number: int
     raft_id: int
     term: int
-    def __init__(self, number: _Optional[int] = ..., raft_id: _Optional[int] = ..., term: _Optional[int] = ...) -> None: ...
+    overrides: int
+    covers_term: int
+    def __init__(self, number: _Optional[int] = ..., raft_id: _Optional[int] = ..., term: _Optional[int] = ..., overrides: _Optional[int] = ..., covers_term: _Optional[int] = ...) -> None: ...
 
 class Entry(_message.Message):
     __slots__ = ("term", "index", "kind", "data")

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.model.membership import TWO_NODES
+from clusterd.model.pair import TWO_NODES
 from clusterd.state.formats import FORMAT_2, FORMAT_4
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend

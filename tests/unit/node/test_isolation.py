@@ -194,7 +194,7 @@ def test_removed_node_stops_what_it_has_started():
     world = pair(SITE % N1)
     world.split = True
     world.run(5.0)
-    world.feed(N2, RemovalReported())
+    world.feed(N2, RemovalReported(N1))
     world.run(1.0)
     assert not world.computers[N2].active
 

@@ -76,7 +76,7 @@ def test_node_that_boots_alone_has_no_lease():
     assert not has_lease(world, N1)
     problem = problems(world, N1)["no-quorum"]
     assert "has not seen a Raft leader" in problem["cause"]
-    assert "confirm-off" not in problem["next"]
+    assert problem["next"].endswith("confirm-off n2 --override quorum")
 
 
 @pytest.mark.parametrize(

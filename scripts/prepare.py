@@ -44,6 +44,8 @@ SERVICES = {
     "/usr/sbin/mariadbd": "mariadb-server",
     "/usr/sbin/rabbitmq-server": "rabbitmq-server",
     "/usr/bin/curl": "curl",
+    "/usr/bin/spin": "spin",
+    "/usr/bin/gcc": "gcc",
     "/usr/bin/faketime": "faketime",
     "/usr/bin/podman": "podman",
     "/usr/sbin/runc": "runc",

@@ -1,0 +1,82 @@
+"""Every short sequence of shutdowns, power cuts, boots and partitions in a pair.
+
+Each must keep one holder, fail over if `status` has promised that, leave a single node
+a command that leads to service, and end in a whole pair once everything is repaired.
+"""
+
+import pytest
+
+from tests.unit.node.pair_site import NODES, PairSite
+from tests.unit.node.pairs import KINDS, other, problems
+
+GATE_LENGTH, LONG_LENGTH = 2, 4
+
+
+def sequences(length, up=frozenset(NODES), *, is_partitioned=False):
+    """Yield the valid sequences of that length; an event is a method and its node."""
+    if not length:
+        yield ()
+        return
+    events = [(("repair" if is_partitioned else "partition",), up, not is_partitioned)]
+    for node in NODES:
+        names = ("shutdown", "cut") if node in up else ("boot",)
+        events += [((name, node), up ^ {node}, is_partitioned) for name in names]
+    if len(up) == 1:
+        events.append((("command",), up, is_partitioned))
+    for event, after, is_split in events:
+        for rest in sequences(length - 1, after, is_partitioned=is_split):
+            yield (event, *rest)
+
+
+def is_possible(site, name, node=None):
+    """Tell whether an event still applies; a fence device may have cut a node."""
+    if node is None:
+        return name != "command" or len(site.running()) == 1
+    return (node in site.running()) != (name == "boot")
+
+
+def play(kind, sequence, *, settles):
+    site = PairSite(kind)
+    world = site.world
+    site.may_run_twice = kind == "available" and ("partition",) in sequence
+    for name, *nodes in sequence:
+        if not is_possible(site, name, *nodes):
+            continue
+        was_whole = settles and not site.is_partitioned and site.is_whole()
+        is_promised = was_whole and (
+            name == "shutdown"
+            or (name == "cut" and "no-failover" not in problems(world, other(*nodes)))
+        )
+        getattr(site, name)(*nodes)
+        if settles:
+            site.wait(site.is_whole if name in ("boot", "repair") else lambda: False)
+        assert world.holders() or not is_promised
+    if len(site.running()) == 1 and not site.wait(world.holders):
+        site.command()
+        assert site.wait(world.holders)
+    site.repair()
+    for node in NODES:
+        if node not in site.running():
+            site.boot(node)
+    site.wait(seconds=1.0)
+    assert site.wait(site.is_whole, 60.0)
+    if not any(name in ("cut", "partition") for name, *_ in sequence) and settles:
+        assert world.state(NODES[0]).fencings == ()
+
+
+@pytest.mark.parametrize("settles", [False, True], ids=["at once", "settled"])
+@pytest.mark.parametrize("kind", [*KINDS, "witness"])
+@pytest.mark.parametrize(
+    "length",
+    [
+        pytest.param(each, marks=[pytest.mark.long] * (each > GATE_LENGTH))
+        for each in range(1, LONG_LENGTH + 1)
+    ],
+)
+def test_every_sequence(length, kind, settles):
+    for sequence in sequences(length):
+        try:
+            play(kind, sequence, settles=settles)
+        except AssertionError as error:
+            error.add_note(f"sequence: {sequence}")
+            raise

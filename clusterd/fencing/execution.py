@@ -19,7 +19,7 @@ from clusterd.fencing.agent_result import (
 )
 from clusterd.fencing.delays import delay_of
 from clusterd.fencing.device import Device
-from clusterd.fencing.race import LATE_ANSWER, Race
+from clusterd.fencing.race import Race
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.timeouts import Chain, Step, StepTimeouts, TierChain
 from clusterd.model.fencing import FenceAction, delegate_of
@@ -156,7 +156,7 @@ class Execution:
                 return ""  # The target fences nobody.
         delay += race.default_delay
         until = self._now + delay
-        is_late = len(found) > 1 or self._now - began > LATE_ANSWER
+        is_late = len(found) > 1 or self._now - began > race.prompt_answer
         if race.has_failed or attempt or is_late:
             until = race.turn_after_outage(self._now, delay)
         if until > self._now:

@@ -64,7 +64,7 @@ class FencingDriver:
         self._rng = rng
         self._traits: Mapping[AgentName, AgentTraits] | None = None
         self._fencer: Fencer | None = None
-        self._term = 0
+        self._term, self._term_began = 0, 0.0
         self._has_failed = False
         """A fencing has failed in this term."""
         self._configuration: Configuration | None = None
@@ -141,7 +141,7 @@ class FencingDriver:
 
     def _start_term(self, context: Context, term: int) -> None:
         self._fencer = Fencer(str(term), self._rng)
-        self._term, self._has_failed = term, False
+        self._term, self._term_began, self._has_failed = term, context.now, False
         self._configuration, self._peers = None, None
         self._submitted, self._proposed, self._heard_lost = {}, {}, {}
         self._ending, self._powering_on = set(), {}
@@ -287,6 +287,7 @@ class FencingDriver:
             slot=int(fencing.target < context.node),
             slot_length=max(DEFAULT_DELAY, race_margin(registry)),
             wall_offset=context.wall - context.now,
+            began=self._term_began,
             has_failed=self._has_failed,
         )
 

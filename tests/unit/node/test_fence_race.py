@@ -97,6 +97,18 @@ def test_one_survives_if_the_devices_return_at_different_times(lag):
     assert survivors(devices.world) == devices.world.holders()
 
 
+@pytest.mark.parametrize(("outage", "winner"), [(7, N1), (13, N2)])
+@pytest.mark.parametrize("phase", range(0, 30, 6))
+def test_one_survives_if_only_the_holders_device_answers_late(outage, winner, phase):
+    devices = race(DELAYED.replace("5s", "15s"), (outage, 0))
+    for each in devices.world.computers.values():
+        each.wall_error = phase
+
+    devices.run(25.0)
+
+    assert survivors(devices.world) == [winner]
+
+
 def test_nobody_is_fenced_if_contact_returns_soon_after_the_devices():
     devices = race(DELAYED, (12, 12))
     devices.run(18.0)

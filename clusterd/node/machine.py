@@ -93,7 +93,7 @@ from clusterd.node.inputs import (
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
 from clusterd.node.no_quorum.divergence import DivergenceWatch, has_diverged
 from clusterd.node.no_quorum.isolation import Isolation, is_private_plan
-from clusterd.node.no_quorum.override import Verdict
+from clusterd.node.no_quorum.override import Verdict, check_join
 from clusterd.node.no_quorum.pair import Pair, PairOutput
 from clusterd.node.no_quorum.recovery import recover
 from clusterd.node.no_quorum.silence import Silence
@@ -695,7 +695,9 @@ class NodeMachine:
     def _update_isolation(self) -> list[Effect]:
         if self.state.index < self._replay_to or self._isolation.is_idle(self.state):
             return []
-        return self._isolation.update(has_quorum=self._is_current())
+        return self._isolation.update(
+            has_quorum=self._is_current(), is_unanswered=self._pair.is_unanswered
+        )
 
     def _is_current(self) -> bool:
         """Tell whether this node has a leader, and has applied what it had missed."""
@@ -711,9 +713,13 @@ class NodeMachine:
     def _handle_client_request(self, request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
         command, correlation_id = request.command, request.correlation_id
-        refused = self._divergence.check_command(
-            command, self.state, self.settings.name, self._now
-        ) or check_quorum_after(command, self._context())
+        refused = (
+            self._divergence.check_command(
+                command, self.state, self.settings.name, self._now
+            )
+            or check_quorum_after(command, self._context())
+            or check_join(command, self.state)
+        )
         if refused:
             return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):

@@ -445,6 +445,8 @@ class RaftDriver:
         """
         index = state.index
         term = max(self._raft.term, covers.term if covers else 0) + TERM_GAP
+        if overrides and covers is None:
+            term += TERM_GAP  # Remote members may know a takeover of the other log.
         if state.format >= LINEAGE_FORMAT:
             takeovers = with_takeover(
                 state.takeovers,

@@ -31,7 +31,7 @@ class PairFacts:
     """What a node knows about itself and its peer."""
 
     is_removed: bool
-    """A member has reported its removal, and it was not admitted since its boot."""
+    """A member has reported its removal, and it has no session from before."""
     is_pair: bool
     is_superseded: bool
     """The peer has reported a takeover that this node's log lacks."""
@@ -40,7 +40,7 @@ class PairFacts:
     """Since its boot, it has made sure that the peer has not continued without it."""
     hears_peer: bool
     is_settled: bool
-    """The peer is online, and no vote is suspended or about to change."""
+    """It has left the voters, or the peer is online and no vote is about to change."""
     round: Round
     is_changing: bool
     """Its log ends in an unfinished change of the voters, or an unwritten snapshot."""
@@ -57,8 +57,8 @@ class Mode(Enum):
     NO_PAIR = "no-pair"
     SUPERSEDED = "superseded"
     ASKING = "asking"
-    NO_VOTE = "no-vote"
     SETTLING = "settling"
+    NO_VOTE = "no-vote"
     ONLY_VOTER = "only-voter"
     PAIRED = "paired"
     ROUND_LOST = "round-lost"
@@ -120,15 +120,15 @@ TABLE: Mapping[Mode, Rule] = {
         may_renew_alone=True,
         may_lead=False,
     ),
-    Mode.NO_VOTE: Rule(
-        lambda f: f.vote is Vote.NONE,
-        (Way.OVERRIDE,),
-        "this node has no vote, so the other may have continued without it",
-    ),
     Mode.SETTLING: Rule(
         lambda f: f.hears_peer and not f.is_settled,
         may_renew_alone=True,
         exit=Exit.WAIT,
+    ),
+    Mode.NO_VOTE: Rule(
+        lambda f: f.vote is Vote.NONE,
+        (Way.OVERRIDE,),
+        "this node has no vote, so the other may have continued without it",
     ),
     Mode.ONLY_VOTER: Rule(lambda f: f.vote is Vote.ONLY, may_renew_alone=True),
     Mode.PAIRED: Rule(

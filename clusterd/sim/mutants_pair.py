@@ -136,8 +136,8 @@ class HidesItsIsolation(NodeMachine):
 
 
 class _ClaimsToHaveStopped(Isolation):
-    def update(self, *, has_quorum: bool) -> list[Effect]:
-        effects = super().update(has_quorum=has_quorum)
+    def update(self, *, has_quorum: bool, is_unanswered: bool) -> list[Effect]:
+        effects = super().update(has_quorum=has_quorum, is_unanswered=is_unanswered)
         self._real().membership.has_stopped_unleased = True
         return effects
 

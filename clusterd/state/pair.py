@@ -18,6 +18,14 @@ def partner_of(state: Replicated, node: NodeName) -> Member | None:
     return others[0] if len(others) == 1 else None
 
 
+def overridden_member(state: Replicated) -> Member | None:
+    """Return the member that has not been heard since its log was overridden."""
+    last = state.takeovers[-1] if state.takeovers else None
+    if last is None or last.covers_term:
+        return None
+    return next((e for e in state.full_members if e.raft_id == last.overrides), None)
+
+
 def set_tiebreaker(
     state: Replicated, command: SetTiebreaker
 ) -> tuple[Replicated, Reply]:

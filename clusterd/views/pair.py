@@ -19,6 +19,7 @@ from clusterd.state.held_resources import held_resources
 from clusterd.state.isolation import has_exit_bans
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
+from clusterd.state.pair import overridden_member
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
@@ -144,6 +145,8 @@ def tiebreaker_problems(
         causes.append("its agent gave both nodes the same result for one claim")
     is_whole = all(e.state is MemberState.ONLINE for e in state.full_members)
     hint = "check that both nodes have the same storage there, and can write to it"
+    if current is None and (absent := overridden_member(state)) is not None:
+        hint = f"keep {absent.name} off until this is repaired, or it may serve too"
     if causes:
         text = f"the tie-breaker {location} is not usable"
         cause = "; ".join(causes)

@@ -30,7 +30,8 @@ bool link = true;
 #define vote(n) (voter[n] == BOTH -> VOTE_SHARED : (voter[n] == n -> VOTE_ONLY : VOTE_NONE))
 #define is_checked(n) (checked[n] || admitted[n])
 #define hears_peer(n) CONTACT
-#define is_settled(n) (voter[n] == BOTH && appended[n] == BOTH)
+#define is_settled(n) (voter[n] != n && voter[n] == appended[n])
+#define TWO_VOTERS(n) (voter[n] == BOTH && appended[n] == BOTH)
 #define is_changing(n) (voter[n] != appended[n])
 #define is_synced(n) synced[n]
 #define is_in_every_majority(n) (voter[n] != 1 - n && appended[n] != 1 - n)
@@ -88,8 +89,8 @@ active proctype pair() {
 
     /* Two voters: the admission, and a vote that is given up at the exit. */
     :: AGREE && voter[0] == BOTH && voter[1] == BOTH -> synced[i] = true; admitted[i] = true
-    :: AGREE && SUSPENDS_VOTE(mode[i]) && is_settled(j) -> appended[i] = j
-    :: AGREE && is_settled(i) && voter[j] == BOTH -> appended[i] = appended[j]
+    :: AGREE && SUSPENDS_VOTE(mode[i]) && TWO_VOTERS(j) -> appended[i] = j
+    :: AGREE && TWO_VOTERS(i) && voter[j] == BOTH -> appended[i] = appended[j]
     :: AGREE && appended[0] == appended[1] -> voter[i] = appended[i]
 
     /* The only voter. It waits for a lease to end, which one renewed alone never does. */

@@ -25,7 +25,7 @@ RETRY_INTERVAL = 5.0
 
 
 class BootCheck:
-    """Asks the tie-breaker and the fence devices until one of them gives proof."""
+    """Asks the tie-breaker or the fence devices until there is proof."""
 
     def __init__(self, tiebreaker: Tiebreaker, instance: str) -> None:
         self._tiebreaker, self._instance = tiebreaker, instance
@@ -52,7 +52,10 @@ class BootCheck:
         self, partner: NodeName, context: Context
     ) -> Iterator[TiebreakerOutput | CallAgent]:
         """Yield the calls that are due."""
-        yield from self._tiebreaker.find_round(context)
+        if context.state.tiebreaker is not None:
+            # Unlike a device, it also knows of a partner that has served and is off.
+            yield from self._tiebreaker.find_round(context)
+            return
         if self.traits is None or context.now < self._due:
             return
         nodes = frozenset(each.name for each in context.state.members)

@@ -133,8 +133,12 @@ class Isolation:
         is_settled = self._is_reported and self.state is None and not state.status.holds
         return is_settled and not isolation_scope(state.configuration)
 
-    def update(self, *, has_quorum: bool) -> list[Effect]:
-        """Begin or end the isolation. `has_quorum`: a leader's log has been applied."""
+    def update(self, *, has_quorum: bool, is_unanswered: bool) -> list[Effect]:
+        """Begin or end the isolation.
+
+        `has_quorum`: a leader's log has been applied. `is_unanswered`: this node is the
+        only voter, but may not lead.
+        """
         context = self._real()
         state, now = context.state, context.now
         own = state.member(context.node)
@@ -150,7 +154,8 @@ class Isolation:
         if own is None or own.is_witness or not context.membership.boot:
             return [] if self.state is None else self._end(context)
         others = [each for each in state.full_members if each is not own]
-        is_cut_off = context.voters != (frozenset({own.raft_id}),) and all(
+        needs_others = is_unanswered or context.voters != (frozenset({own.raft_id}),)
+        is_cut_off = needs_others and all(
             self._silence.of(each.name, now) > context.timing.evicts_after
             for each in others
         )

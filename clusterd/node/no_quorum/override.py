@@ -13,21 +13,23 @@ from enum import Enum
 from clusterd.coordinator.membership import Context
 from clusterd.membership.heartbeat import Renew, Saved
 from clusterd.model.lineage import Lineage, Takeovers, have_forked, missed_override
-from clusterd.model.membership import MemberState
+from clusterd.model.membership import MemberKind, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.node.no_quorum.recovery import (
     SESSION_GAP,
+    as_survivor,
     with_remotes_evicted,
-    with_vote_of,
 )
 from clusterd.node.no_quorum.takeover import with_eviction, without_vote_of
 from clusterd.node.raft_driver import RaftDriver, RaftOutput
 from clusterd.raft.message import Message
 from clusterd.state.apply import apply
-from clusterd.state.command import Proposal, Release
+from clusterd.state.command import AddMember, Command, IssueToken, Proposal, Release
 from clusterd.state.history import append_history, entry
+from clusterd.state.pair import overridden_member
 from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Refused, not_safe
 
 
 class Verdict(Enum):
@@ -43,12 +45,13 @@ class Verdict(Enum):
 def override(command: Release, driver: RaftDriver, context: Context) -> RaftOutput:
     """Become the only voter, because an operator says that the partner is off."""
     name = command.node
-    state = with_eviction(driver.preview_log(), name, context)
+    state = as_survivor(driver.preview_log(), context.node, context.wall)
+    state = with_eviction(state, name, context)
     partner = state.member(name)
     assert partner is not None, "the whole log has a pair"
     release = Proposal(request="", command=replace(command, session=partner.session))
     state, _ = apply(state, state.index + 1, release)
-    state = without_vote_of(with_vote_of(state, context.node), name)
+    state = without_vote_of(state, name)
     state = with_remotes_evicted(state, context.wall)
     text = f"{context.node} continues alone; changes that only {name} has are lost"
     event = entry("vote", text, context.wall, node=name, author=command.author)
@@ -56,6 +59,22 @@ def override(command: Release, driver: RaftDriver, context: Context) -> RaftOutp
     state = append_history(replace(state, tiebreaker=None), event)
     context.membership.peers.mark_fenced(name)
     return driver.force_single_voter(state, overrides=partner.raft_id)
+
+
+def check_join(command: Command, state: Replicated) -> Refused | None:
+    """Refuse a third member before an overridden one has returned."""
+    kinds = [command.kind] if isinstance(command, IssueToken) else []
+    if isinstance(command, AddMember):
+        kinds = [e.kind for e in state.tokens if e.digest == command.token_digest]
+    if all(each is MemberKind.REMOTE for each in kinds):
+        return None
+    if (absent := overridden_member(state)) is None:
+        return None
+    return not_safe(
+        f"{absent.name} has not returned since `confirm-off --override quorum`, and"
+        " could not rejoin a larger cluster",
+        f"start {absent.name} first, or: clusterctl node remove {absent.name}",
+    )
 
 
 class OverrideWatch:

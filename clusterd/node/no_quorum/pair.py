@@ -16,7 +16,7 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.model.agent import AgentName
 from clusterd.model.format_changes import OVERRIDE_FORMAT, PAIR_FORMAT
-from clusterd.model.lineage import Lineage, have_forked
+from clusterd.model.lineage import Lineage, have_forked, missed_override
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -126,9 +126,11 @@ class Pair:
             return plain
         if self._collector.vote() is not Vote.ONLY:
             return replace(plain, is_waiting=True)
+        context = self._context()
         return replace(
             plain,
-            is_waiting=not self._rule(self._context()).may_lead,
+            is_waiting=not self._rule(context).may_lead
+            or self._collector.has_lost_its_session(context),
             served_wall=state.history[-1].at_wall if state.history else 0.0,
         )
 
@@ -159,6 +161,11 @@ class Pair:
             )
         ):
             return Verdict.UNDISPUTED, []
+        state = self._log.state
+        if partner_of(state, self._name) is None and missed_override(
+            self._raft_id, state.takeovers, message.lineage.takeovers
+        ):
+            self.on_removed(sender)  # This log has grown beyond a pair meanwhile.
         found = self._overrides.on_heartbeat(message, self.lineage(0), self._context())
         self._update_raft()
         return found
@@ -228,12 +235,20 @@ class Pair:
         is_silent = silence > context.timing.evicts_after
         return is_silent and not self._overrides.is_heard(context)
 
+    @property
+    def is_unanswered(self) -> bool:
+        """Whether this node has asked its partner after a boot, for long enough."""
+        if self._driver.may_lead:
+            return False
+        context = self._context()
+        partner = partner_of(context.state, self._name)
+        is_lost = partner is not None and self._is_lost(partner, context)
+        return is_lost and Way.CHECK in self._rule(context).ways
+
     def _check_after_boot(
         self, partner: Member, context: Context
     ) -> Iterator[PairOutput]:
-        if self._driver.may_lead or not self._is_lost(partner, context):
-            return
-        if Way.CHECK not in self._rule(context).ways:
+        if not self.is_unanswered:
             return
         if proof := self._boot_check.proof(partner.name, context):
             yield self._end_asking(f"{partner.name} does not answer, and {proof}")

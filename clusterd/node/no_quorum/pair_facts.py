@@ -45,7 +45,8 @@ class FactCollector:
         reporter = self.removal_reporter and state.member(self.removal_reporter)
         is_admitted = _is_admitted_since_boot(context)
         return PairFacts(
-            is_removed=bool(reporter) and not is_admitted,
+            is_removed=bool(reporter)
+            and (not is_admitted or self.has_lost_its_session(context)),
             is_pair=partner is not None,
             is_superseded=self._overrides.is_superseded
             or any(peers.get(e.name).takeovers > takeovers for e in state.full_members),
@@ -63,6 +64,17 @@ class FactCollector:
             is_synced=driver.has_been_in_sync,
             is_in_every_majority=driver.is_in_every_majority
             and state.format >= PAIR_FORMAT,
+        )
+
+    def has_lost_its_session(self, context: Context) -> bool:
+        """Tell whether the lease had ended before this daemon had any leader."""
+        own, driver = context.state.member(context.node), self._driver
+        return (
+            own is not None
+            and 0 < own.session <= context.membership.forfeited
+            and not (
+                driver.has_been_in_sync or driver.has_taken_over or driver.is_leader
+            )
         )
 
     def contested_round(self) -> TiebreakerRound | None:
@@ -112,7 +124,9 @@ def _is_admitted_since_boot(context: Context) -> bool:
 
 
 def _is_settled(partner: Member, context: Context) -> bool:
-    members = context.state.full_members
+    members, own = context.state.full_members, context.state.member(context.node)
+    if own is not None and not own.has_vote:
+        return not any(own.raft_id in half for half in context.voters)
     return (
         partner.state is MemberState.ONLINE
         and not context.state.fencing_of(partner.name)

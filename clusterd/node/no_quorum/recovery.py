@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd.coordinator.membership import Context
+from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName
 from clusterd.node.effects import Respond
@@ -48,23 +49,40 @@ def without_others(
 
     Remote members are kept, but evicted.
     """
-    # The log may end with a `Destroy` that was never committed. Recovery overrides it.
-    state = replace(with_vote_of(state, node), destroyed_by="")
+    state = as_survivor(state, node, wall)
     for member in state.full_members:
         if member.name == node:
             continue
         for command in _removal_commands(member, author, wall):
             proposal = Proposal(request="", command=command)
             state, _ = apply(state, state.index + 1, proposal)
-    state = with_remotes_evicted(state, wall)
-    return replace(state, next_raft_id=state.next_raft_id + RAFT_ID_GAP)
+    return with_remotes_evicted(state, wall)
 
 
-def with_vote_of(state: Replicated, node: NodeName) -> Replicated:
-    """Return the state in which `node` has a vote."""
-    if (member := state.member(node)) is None:
-        return state
-    return state.with_member(replace(member, has_vote=True, is_vote_suspended=False))
+def as_survivor(state: Replicated, node: NodeName, wall: float) -> Replicated:
+    """Prepare a log that may be outdated for `node` to continue with alone.
+
+    It may end with a `Destroy` that was never committed, or with the request for the
+    fencing that has since switched this node off.
+    """
+    members = tuple(
+        replace(e, has_vote=True, is_vote_suspended=False) if e.name == node else e
+        for e in state.members
+    )
+    detail = "an operator has put the node into service"
+    fencings = tuple(
+        replace(each, state=FencingState.WITHDRAWN, ended_wall=wall, detail=detail)
+        if each.target == node and each.is_pending and each.stops_resources
+        else each
+        for each in state.fencings
+    )
+    return replace(
+        state,
+        members=members,
+        fencings=fencings,
+        destroyed_by="",
+        next_raft_id=state.next_raft_id + RAFT_ID_GAP,
+    )
 
 
 def with_remotes_evicted(state: Replicated, wall: float) -> Replicated:

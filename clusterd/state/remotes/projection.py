@@ -96,7 +96,8 @@ def visible_voters(members: tuple[Member, ...]) -> tuple[Member, ...]:
             is_witness=each.is_witness,
         )
         for each in members
-        if each.has_vote and not each.is_remote
+        # After an override, the one with a suspended vote is the only voter.
+        if (each.has_vote or each.is_vote_suspended) and not each.is_remote
     )
 
 

@@ -17,9 +17,8 @@ SETTLE = 16.0
 class PairSite:
     """A pair of one of `KINDS`, or with a witness. The resource begins on n1."""
 
-    def __init__(self, kind, **options):
-        self.kind = kind
-        self.world = world = pair(KINDS.get(kind, KINDS["bare"]), **options)
+    def __init__(self, kind, text=None, **options):
+        self.world = world = pair(text or KINDS.get(kind, KINDS["bare"]), **options)
         if kind == "witness":
             world.join(N3, through=N1, is_witness=True)
             world.run(5.0)

@@ -2,16 +2,24 @@
 
 import pytest
 
-from clusterd.node.inputs import RecoveryRequested, RemovalReported
-from clusterd.state.command import Audit
+from clusterd.model.fencing import FenceAction
+from clusterd.model.membership import MemberState
+from clusterd.node.inputs import RecoveryRequested, RemovalReported, TiebreakerAnswered
+from clusterd.state.command import Audit, IssueToken, StartFencing
 from clusterd.state.formats import FORMAT_4
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3, WALL, three_with_vip
 from tests.unit.node.pair_site import PairSite
-from tests.unit.node.pairs import other, power_off, problems
+from tests.unit.node.pairs import KINDS, other, power_off, problems, shut_down
 
 EXCLUSIVE_KINDS = pytest.mark.parametrize("kind", ["bare", "tiebreaker", "fence"])
 CHECKED_KINDS = pytest.mark.parametrize("kind", ["tiebreaker", "fence"])
+
+
+class UnreachableStorage:
+    def call(self, effect):
+        number = effect.correlation_id
+        return TiebreakerAnswered(correlation_id=number, status=1, reason="no route")
 
 
 def after_blackout(kind, first="shutdown", **options):
@@ -242,3 +250,122 @@ def test_exit_waits_for_a_returning_peer_and_gives_it_the_vote(kind):
     site.wait()
     assert site.mode(N2) == "only-voter"
     assert site.world.state(N2).takeovers == site.world.state(N2).fencings == ()
+
+
+def test_exit_just_after_the_return_of_the_vote_leaves_the_peer_its_quorum():
+    site = PairSite("bare")
+    site.shutdown(N2)
+    site.wait()
+    site.boot(N2)
+    site.world.until(lambda: site.world.state(N2).member(N2).has_vote)
+
+    shut_down(site.world, N2)
+    site.wait()
+
+    assert site.mode(N1) == "only-voter"
+
+
+def test_override_withdraws_the_request_that_had_fenced_this_node():
+    site = PairSite("fence")
+    off = StartFencing(target=N2, action=FenceAction.OFF, reason="x", by_operator=True)
+    site.world.submit(N1, off)
+    site.wait()
+    site.cut(N1)
+
+    serve_alone(site, N2)
+    site.wait()
+
+    assert site.running() == site.world.holders() == [N2]
+
+
+@EXCLUSIVE_KINDS
+def test_overridden_node_whose_daemon_was_only_stopped_rejoins(kind):
+    site = PairSite(kind)
+    site.shutdown(N2)
+    site.wait()
+    session = site.world.state(N1).member(N1).session
+    site.world.kill(N1)
+    site.world.release(N1, session)
+    serve_alone(site, N2)
+
+    site.boot(N1)
+
+    assert site.wait(site.is_whole)
+
+
+def test_missing_round_outweighs_a_peer_that_is_off():
+    text = KINDS["fence"] + "cluster: {properties: {tiebreaker: /share}}"
+    site = after_blackout("fence", text=text)
+    serve_alone(site, N2)
+    site.cut(N2)
+
+    site.boot(N1)
+
+    assert not site.wait(site.world.holders, 40.0)
+
+
+def test_status_warns_while_the_tiebreaker_lacks_the_override():
+    site = after_blackout("tiebreaker")
+    site.world.computers[N2].tiebreaker = UnreachableStorage()
+
+    serve_alone(site, N2)
+
+    assert "keep n1 off" in problems(site.world, N2)["tiebreaker-unusable"]["next"]
+
+
+def test_node_that_keeps_asking_starts_only_what_has_on_doubt_start():
+    web = "{web: {agent: test:Echo, meta: {release: process, on-doubt: start}}, vip:"
+    site = after_blackout("tiebreaker", text=KINDS["tiebreaker"].replace("{vip:", web))
+    site.world.computers[N1].tiebreaker = UnreachableStorage()
+
+    site.boot(N1)
+    site.wait()
+
+    assert site.world.computers[N1].active == {"web"}
+
+
+def test_no_third_node_joins_before_the_overridden_one_is_back():
+    site = after_blackout("bare")
+    serve_alone(site, N2)
+    token = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
+
+    assert "node remove n1" in site.world.request(N2, token).hint
+
+    site.boot(N1)
+    assert site.wait(site.is_whole)
+    assert isinstance(site.world.request(N2, token), Accepted)
+
+
+def test_overridden_node_that_had_added_a_witness_starts_nothing():
+    site = PairSite("bare")
+    site.shutdown(N2)
+    site.wait()
+    site.world.join(N3, through=N1, is_witness=True)
+    site.wait()
+    site.cut(N1)
+    site.world.passes = lambda a, b, _: {a, b} != {N2, N3}
+    serve_alone(site, N2)
+
+    site.boot(N1)
+    site.wait()
+
+    assert site.world.holders() == [N2]
+
+
+@pytest.mark.parametrize("first", ["shutdown", "cut"])
+def test_remote_member_follows_the_node_that_overrode(first):
+    site = PairSite("bare")
+    site.world.join("r1", through=N1, is_remote=True)
+    site.wait()
+    getattr(site, first)(N2)
+    site.wait()
+    site.command()
+    site.wait()
+    site.cut(N1)
+    site.boot(N2)
+    site.wait()
+
+    site.command()
+
+    state = site.world.state
+    assert site.wait(lambda: state(N2).member("r1").state is MemberState.ONLINE, 60.0)

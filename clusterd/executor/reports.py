@@ -1,11 +1,13 @@
 """Resend operation results until they are committed to the Raft log."""
 
+import re
 from dataclasses import dataclass, replace
 
 from clusterd.model.result import OperationResult
 
 RESEND_INTERVAL = 1.0
 """Seconds between reports of one result; the coordinator may have changed."""
+_LOCAL_SUFFIX = re.compile(r"~[^@]*")
 COUNT_MAX = 1024
 """Results to keep; during a long loss of quorum the oldest are dropped."""
 RESEND_BATCH_MAX = 64
@@ -50,7 +52,7 @@ class UncommittedResults:
         recorded = [
             each
             for each in self._entries
-            if each.result.operation_id == operation_id
+            if _has_id(each.result, operation_id)
             and (finished_wall is None or each.result.finished_wall in known)
         ]
         self._entries = [each for each in self._entries if each not in recorded]
@@ -72,3 +74,13 @@ class UncommittedResults:
         if not self._entries:
             return None
         return max(self._not_before, min(each.due_at for each in self._entries))
+
+
+def logged_id(operation_id: str) -> str:
+    """Return the ID under which the log knows an operation that was renewed locally."""
+    return _LOCAL_SUFFIX.sub("", operation_id)
+
+
+def _has_id(result: OperationResult, operation_id: str) -> bool:
+    own = result.operation_id
+    return own == operation_id or ("~" in own and logged_id(own) == operation_id)

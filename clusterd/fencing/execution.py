@@ -157,7 +157,7 @@ class Execution:
         delay += race.default_delay
         until = self._now + delay
         is_late = len(found) > 1 or self._now - began > race.prompt_answer
-        if race.has_failed or attempt or is_late:
+        if race.is_out_of_step or attempt or is_late:
             until = race.turn_after_outage(self._now, delay)
         if until > self._now:
             yield from self._request(Wait(until))

@@ -28,8 +28,8 @@ class Race:
     began: float
     """When the race began, on the fencer's clock."""
     default_delay: float = 0.0
-    has_failed: bool = False
-    """An earlier fencing in this race has failed."""
+    is_out_of_step: bool = False
+    """The race did not begin with a loss of contact, or an attempt has failed."""
 
     @property
     def prompt_answer(self) -> float:

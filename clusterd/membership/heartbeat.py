@@ -116,6 +116,8 @@ class Renew:
     """From the coordinator: the nodes that should give up `on-doubt: start`."""
     has_stopped_unleased: bool = False
     """From such a node: it has stopped the resources with that setting."""
+    is_exiting: bool = False
+    """The daemon was told to stop."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -60,6 +60,7 @@ class Peer:
     tiebreaker: TiebreakerReport | None = None
     evicted: tuple[NodeName, ...] = ()
     has_stopped_unleased: bool = False
+    is_exiting: bool = False
     takeovers: int = 0
     """How many takeovers its log has had."""
     stale_since: float | None = None
@@ -117,6 +118,7 @@ class Peers:
         peer.tiebreaker = renew.tiebreaker
         peer.evicted = renew.evicted
         peer.has_stopped_unleased = renew.has_stopped_unleased
+        peer.is_exiting = renew.is_exiting
         if renew.lineage is not None:  # A crash can undo a takeover.
             known = renew.lineage.takeovers
             peer.takeovers = known[-1].number if known else 0

@@ -58,6 +58,7 @@ class Renewals:
         self.has_stale_view = False
         self.tiebreaker: TiebreakerReport | None = None
         self.evicted: tuple[NodeName, ...] = ()
+        self._is_exiting = False
         self.has_stopped_unleased = False
         self.overdue: frozenset[Helper] = frozenset()
 
@@ -104,6 +105,10 @@ class Renewals:
         if session != self._session:
             self._session = session
             self._acked = {}  # Acknowledgements do not carry over to a new session.
+
+    def announce_exit(self, now: float) -> None:
+        """Tell the peers at once that the silence which follows is planned."""
+        self._is_exiting, self._next_at = True, now
 
     def _begin_round(self, now: float) -> bool:
         """Advance the schedule and the sequence number if a renewal is due."""
@@ -153,6 +158,7 @@ class Renewals:
             tiebreaker=self.tiebreaker,
             evicted=self.evicted,
             has_stopped_unleased=self.has_stopped_unleased,
+            is_exiting=self._is_exiting,
         )
 
     def _answers_own_renewal(self, ack: RenewAck) -> bool:

@@ -119,3 +119,11 @@ it was isolated. Before, that report dropped the request."""
 OVERRIDE_FORMAT = 5
 """One of two nodes can continue with a log that may be outdated, and the other rejoins.
 Before, that needed `cluster recover`, which removes the other."""
+
+EXIT_NOTICE_FORMAT = 5
+"""A daemon announces its exit, and its node is not fenced for what the lease releases.
+Before, an exit looked like a crash."""
+
+CLUSTER_ID_FORMAT = 5
+"""The cluster has a unique ID, under which the tie-breaker keeps its rounds. Before,
+clusters of the same name destroyed each other's rounds."""

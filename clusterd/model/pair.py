@@ -41,10 +41,20 @@ class Continuation(Enum):
         return self not in (Continuation.CONFIRMATION, Continuation.RECOVERY)
 
 
+def pair_members(members: Iterable[Member]) -> list[Member]:
+    """Return the two members of a pair; none for any other cluster.
+
+    Remote members do not count, nor does a third one before its first admission.
+    """
+    full = [each for each in members if not each.is_remote]
+    if len(full) > 2:
+        full = [each for each in full if each.state is not MemberState.PENDING]
+    return full if len(full) == 2 and not any(e.is_witness for e in full) else []
+
+
 def is_pair(members: Iterable[Member]) -> bool:
     """Tell whether there are exactly two full members, and neither is a witness."""
-    full = [each for each in members if not each.is_remote]
-    return len(full) == 2 and not any(each.is_witness for each in full)
+    return bool(pair_members(members))
 
 
 def regular_voters(members: Iterable[Member]) -> list[Member]:

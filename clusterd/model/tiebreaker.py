@@ -19,6 +19,8 @@ class TiebreakerRound:
     """The Raft IDs of the members that had a vote then, sorted."""
     is_armed: bool = False
     """Both nodes have tested it. The one that claims it may take over by time."""
+    cluster_id: str = ""
+    """Empty if the round is stored under the cluster's name (before format 5)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -32,10 +32,11 @@ from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
+from clusterd.model.resource import Release
 from clusterd.node.power_on import unfinished_reboots
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
-from clusterd.state.held_resources import held_resources, teardown_time
+from clusterd.state.held_resources import held_resources, release_bound, teardown_time
 from clusterd.state.node_priority import node_priorities, preferred_survivor
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
@@ -282,13 +283,16 @@ class FencingDriver:
             return None
         registry = self._fencer.registry
         is_protected = fencing.target == preferred_survivor(context.state)
+        peer = context.membership.peers.get(fencing.target)
+        silence = self._term_began - peer.heard_at
+        has_lost_contact = peer.ever_heard and silence > context.timing.loss
         return Race(
             default_delay=registry.settings.default_delay * is_protected,
             slot=int(fencing.target < context.node),
             slot_length=max(DEFAULT_DELAY, race_margin(registry)),
             wall_offset=context.wall - context.now,
             began=self._term_began,
-            has_failed=self._has_failed,
+            is_out_of_step=self._has_failed or not has_lost_contact,
         )
 
     def _priority_delay(self, target: NodeName, state: Replicated) -> float:
@@ -331,6 +335,8 @@ class FencingDriver:
             return ""
         if member is None or member.state is MemberState.OFFLINE:
             return "the node's resources are known to be stopped"
+        if self._is_racing:
+            return ""  # The takeover cancels it; a stalled target is heard throughout.
         if member.evicted_at < fencing.number and self._is_spared(member, context):
             return _REJOINED
         return ""
@@ -351,6 +357,7 @@ class FencingDriver:
                 name
                 for name, release in held_resources(context.state, member.name).items()
                 if release not in member.cleared
+                and not _ends_after_exit(member, release, context)
                 # It is in maintenance and would not be recovered elsewhere.
                 and not _is_suspended(context.state, member, name)
             ]
@@ -570,6 +577,15 @@ def _is_back(member: Member, context: Context) -> bool:
     """Return whether a lost node would be readmitted but for its fencing."""
     spared = replace(context, state=replace(context.state, fencings=()))
     return isinstance(check_release(spared, member), Admit)
+
+
+def _ends_after_exit(member: Member, release: Release, context: Context) -> bool:
+    """Return whether the daemon has exited cleanly, and its guard ends this class."""
+    return (
+        context.membership.peers.get(member.name).is_exiting
+        and release in (Release.KERNEL, Release.PROCESS)
+        and release_bound(context.state, member, release) is not None
+    )
 
 
 def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool:

@@ -25,12 +25,13 @@ from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.renewals import Identity
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
-from clusterd.model.format_changes import LINEAGE_FORMAT
+from clusterd.model.format_changes import EXIT_NOTICE_FORMAT, LINEAGE_FORMAT
 from clusterd.model.helper import Helper
 from clusterd.model.lineage import Lineage
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.model.pair import is_pair
 from clusterd.model.random_source import RandomSource
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
@@ -93,6 +94,7 @@ from clusterd.node.inputs import (
 from clusterd.node.load_balancers.reconciler import BalancerReconciler
 from clusterd.node.no_quorum.divergence import DivergenceWatch, has_diverged
 from clusterd.node.no_quorum.isolation import Isolation, is_private_plan
+from clusterd.node.no_quorum.local_restart import LocalRestarts
 from clusterd.node.no_quorum.override import Verdict, check_join
 from clusterd.node.no_quorum.pair import Pair, PairOutput
 from clusterd.node.no_quorum.recovery import recover
@@ -223,6 +225,7 @@ class NodeMachine:
             self._proposer.submit_report,
             settings.instance,
         )
+        self._restarts = LocalRestarts(settings.name, self._host, self._proposer, now)
         self._membership.is_idle = lambda: self._host.needs_no_log
         self._relay = Relay(
             f"{settings.name}/{settings.instance}",
@@ -326,7 +329,7 @@ class NodeMachine:
             longest_gap=self._membership.longest_gap.value(now),
             longest_write=self._write_timer.longest.value(now),
             pair_mode=self._pair.mode(context),
-            takeover=self._pair.view(context),
+            takeover=self._pair.view(context, self._restarts.failed),
             tiebreaker=self._pair.tiebreaker_reports(context),
             isolated=self._isolation.state,
         )
@@ -493,7 +496,7 @@ class NodeMachine:
                 self._balancers.on_runner(None)
                 return self._host.on_runner(event)
             case AgentExited() | Noticed():
-                return self._host.on_runner(event)
+                return [*self._host.on_runner(event), *self._restart_in_place()]
             case FilesWritten() | SecretsInstalled():
                 self._host.on_stored(event)
                 is_replayed = self.state.index >= self._replay_to
@@ -517,6 +520,8 @@ class NodeMachine:
             case StopRequested():
                 self._pair.begin_stop(self._now)
                 self._isolation.begin_stop()
+                if self.state.format >= EXIT_NOTICE_FORMAT:
+                    self._membership.announce_exit(self._now)
                 return self._tick()
             case RemovalReported(reporter):
                 self._pair.on_removed(reporter)
@@ -686,7 +691,7 @@ class NodeMachine:
                 is_coordinator=self._coordinator.is_in_charge,
             )
             effects.extend(self._route(due))
-        effects.extend(self._update_isolation())
+        effects.extend([*self._update_isolation(), *self._restart_in_place()])
         for stable in self._dampening.pop_due(self._now):
             if not self._isolation.take_attributes(stable):
                 self._proposer.submit_report(stable, self._now)
@@ -708,7 +713,18 @@ class NodeMachine:
 
     def _submit_result(self, result: OperationResult, now: float, running: int) -> None:
         if not self._isolation.take_result(result):
-            self._proposer.submit_result(result, now, running)
+            self._restarts.submit_result(result, now, running)
+
+    def _restart_in_place(self) -> list[Effect]:
+        if self._restarts.is_idle or self.state.index < self._replay_to:
+            return []
+        return self._restarts.poll(
+            self.state,
+            self._membership.boot,
+            self._now,
+            may_begin=self._pair.restarts_in_place,
+            is_isolated=self._isolation.state is not None,
+        )
 
     def _handle_client_request(self, request: ClientRequest) -> list[Effect]:
         """Validate and propose a client's command; dampened attributes are delayed."""
@@ -786,6 +802,8 @@ class NodeMachine:
         self._seen_state = self.state
         self._membership.set_members(self.state.members)
         self._address_book.update(self.state.full_members)
+        if self.state.index >= self._replay_to and is_pair(self.state.full_members):
+            self._restarts.on_state(self.state)
         return [
             *(self._apply_timing() if self._timing.update(self._now) else ()),
             *self._renew_lease(),

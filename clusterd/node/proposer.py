@@ -4,6 +4,7 @@ Each proposal has a request ID, so applying a duplicate has no effect.
 """
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from clusterd.model.fencing import FenceAction
@@ -196,6 +197,13 @@ class ResultBatcher:
         wait = 0.0 if result.is_failure else wait
         self._due = min(self._due, now + wait)
 
+    def withdraw(self, is_outdated: Callable[[OperationResult], bool]) -> None:
+        """Drop the batches with such a result; the executor reports the rest again."""
+        self._results = [each for each in self._results if not is_outdated(each)]
+        for request, results in self._submitted.items():
+            if any(map(is_outdated, results)):
+                self._pending.pop(request)
+
     def deadline(self) -> float | None:
         """Return when `flush` must be called next, or None."""
         if not self._results:
@@ -325,6 +333,10 @@ class Proposer:
     ) -> None:
         """Queue an operation result; `under_way` agents are still running."""
         self._results.add(result, now, under_way)
+
+    def withdraw_results(self, is_outdated: Callable[[OperationResult], bool]) -> None:
+        """Stop proposing these results; one that is in a log may yet be committed."""
+        self._results.withdraw(is_outdated)
 
     def submit_coordinator_command(self, command: Command, now: float) -> None:
         """Queue a coordinator command unless it conflicts with an uncommitted one.

@@ -39,13 +39,15 @@ class PairFacts:
     is_checked: bool
     """Since its boot, it has made sure that the peer has not continued without it."""
     hears_peer: bool
+    """The peer sends heartbeats, and is not stalled (`no_quorum.stall`)."""
     is_settled: bool
     """It has left the voters, or the peer is online and no vote is about to change."""
     round: Round
     is_changing: bool
     """Its log ends in an unfinished change of the voters, or an unwritten snapshot."""
     is_synced: bool
-    """It has been in sync with a leader since the daemon started."""
+    """It has been in sync with a leader since the daemon started, or before that
+    in a session that it still has."""
     is_in_every_majority: bool
     """Nothing is committed without it, by any change in its log."""
 
@@ -98,6 +100,8 @@ class Rule:
     obstacle: str = ""
     """Why it does not simply fence a silent peer and continue."""
     may_renew_alone: bool = False
+    may_restart: bool = False
+    """While it renews its own lease, it restarts failed resources in place."""
     may_lead: bool = True
     """Nothing starts on a node that has booted until a leader has admitted it."""
     exit: Exit = Exit.AT_ONCE
@@ -149,6 +153,7 @@ TABLE: Mapping[Mode, Rule] = {
         (Way.OVERRIDE,),
         f"a change of the voters is unfinished on this node, {_MAY_LACK}",
         may_renew_alone=True,
+        may_restart=True,
     ),
     Mode.STARTED_ALONE: Rule(
         lambda f: not f.is_synced,
@@ -160,6 +165,7 @@ TABLE: Mapping[Mode, Rule] = {
         lambda _: True,
         (Way.CLAIM, Way.FENCING, Way.CONFIRMATION),
         may_renew_alone=True,
+        may_restart=True,
     ),
 }
 """The first row that applies gives the mode."""

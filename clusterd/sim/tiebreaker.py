@@ -46,6 +46,7 @@ class TiebreakerStorage:
             return TiebreakerAnswered(correlation_id=effect.correlation_id, status=0)
         is_separate = self._kind is StorageKind.SEPARATE
         place = params["location"] + effect.call.node * is_separate
+        place += params.get("cluster_id", params["cluster"])
         if action == "prepare":
             self._rounds[place] = (params["round"], {})
         token, winners = self._rounds.get(place, ("", {}))

@@ -7,12 +7,13 @@ next format, and keeps its default until an operator finalizes the upgrade.
 from collections.abc import Iterator
 from dataclasses import fields, replace
 from functools import partial
+from hashlib import sha256
 from typing import Any
 
 from clusterd.model import load_balancer as lb
 from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
 from clusterd.model.configuration import Configuration, OperationDefaults, Properties
-from clusterd.model.format_changes import SELF_RESET_FORMAT
+from clusterd.model.format_changes import CLUSTER_ID_FORMAT, SELF_RESET_FORMAT
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS, possible_timeouts
 from clusterd.model.resource import (
     Clone,
@@ -82,7 +83,16 @@ def with_format(state: Replicated, number: int) -> Replicated:
         excludes_format_2=number >= FORMAT_3,
         excludes_format_3=number >= FORMAT_4,
         excludes_format_4=number >= FORMAT_5,
+        cluster_id=state.cluster_id
+        or (_cluster_id(state) if number >= CLUSTER_ID_FORMAT else ""),
     )
+
+
+def _cluster_id(state: Replicated) -> str:
+    """Derive an ID from the members' addresses, and the times that they came online."""
+    members = sorted(f"{e.address} {e.since_wall:.6f}" for e in state.full_members)
+    digest = sha256(" ".join(members).encode()).hexdigest()
+    return f"{state.cluster[:32]}-{digest[:12]}"
 
 
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:

@@ -11,7 +11,7 @@ from clusterd.model.attribute import AttributeChange
 from clusterd.model.fencing import Fencing
 from clusterd.model.helper import Helper
 from clusterd.model.membership import MemberKind
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.safety.pair_mode import TABLE, Mode, Way
 from clusterd.safety.timing import REMOTE
@@ -138,6 +138,10 @@ class TakeoverView:
     ways: tuple[Way, ...] = TABLE[Mode.SURVIVOR].ways
     fencings: tuple[Fencing, ...] | None = None
     """The fencing history with its attempts, which are not committed."""
+    stall: str = ""
+    """Why the partner counts as lost although it is heard."""
+    failed: tuple[ResourceName, ...] = ()
+    """The resources that have failed on this node, which the log cannot record."""
 
     def accepts_confirmation(self, *, has_override: bool) -> bool:
         """Tell whether `confirm-off` lets the node continue."""
@@ -148,6 +152,11 @@ class TakeoverView:
     def hint(self) -> str:
         """The command that the node will accept."""
         name = self.partner
+        if self.stall:
+            return (
+                "check the links and disks with `clusterctl cluster health`, or switch"
+                f" {name} off"
+            )
         back, command = (
             f"start or reconnect {name}",
             f"clusterctl node confirm-off {name}",

@@ -59,7 +59,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         since_wall=command.wall,
     )
     created = replace(
-        with_format(state, command.format),
+        state,
         cluster=command.cluster,
         members=(member,),
         next_raft_id=command.raft_id + 1,
@@ -71,7 +71,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         command.wall,
         node=command.node,
     )
-    return accept(created, event, detail=command.raft_id)
+    return accept(with_format(created, command.format), event, detail=command.raft_id)
 
 
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
-from clusterd.model.pair import is_pair
+from clusterd.model.pair import pair_members
 from clusterd.state.command import SetTiebreaker
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply, not_safe
@@ -12,9 +12,7 @@ from clusterd.state.reply import Accepted, Reply, not_safe
 
 def partner_of(state: Replicated, node: NodeName) -> Member | None:
     """Return the other node of a pair; None if `node` is not part of one."""
-    if not is_pair(state.full_members):
-        return None
-    others = [each for each in state.full_members if each.name != node]
+    others = [each for each in pair_members(state.full_members) if each.name != node]
     return others[0] if len(others) == 1 else None
 
 

@@ -108,11 +108,17 @@ def survivor_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDo
         if has_exit_bans(local.isolated, local.node):
             cause = "it stops them, because it is evicted or its daemon is exiting"
         yield problem("isolated", "warning", what, text, cause)
-    is_surviving = local.takeover is not None and local.lease_valid
-    if is_surviving and (held := sorted(held_resources(state, local.node))):
-        text = f"{local.node} keeps running {abbreviate(held)}"
-        cause = "without quorum, they are not restarted if they fail"
-        yield problem("recovery-paused", "warning", what, text, cause)
+    if local.takeover is not None and local.lease_valid:
+        down = local.takeover.failed
+        if held := sorted(held_resources(state, local.node).keys() - set(down)):
+            text = f"{local.node} keeps running {abbreviate(held)}"
+            cause = "without quorum, nothing is moved or promoted"
+            yield problem("recovery-paused", "warning", what, text, cause)
+        if down:
+            text = f"the monitor of {abbreviate(sorted(down))} fails on {local.node}"
+            cause = "a restart without quorum is not possible, or has not succeeded yet"
+            hint = "journalctl -u clusterd"
+            yield problem("recovery-paused", "error", what, text, cause, hint)
     fencings = local.takeover.fencings or () if local.takeover else ()
     failed = [
         e for e in fencings if e.number > state.index and e.state is FencingState.FAILED

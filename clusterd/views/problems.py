@@ -252,7 +252,8 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
             f"no coordinator (Raft leader): election in progress, {share} voters"
             " reachable"
         )
-        return problem("no-coordinator", "warning", "coordinator", text)
+        cause = _failed_links(local)
+        return problem("no-coordinator", "warning", "coordinator", text, cause)
     unseen = sorted(set(local.voters) - set(seen))
     names = f" ({', '.join(seen)})" if seen else ""
     text = f"no quorum: this node sees {share} votes{names}"
@@ -261,7 +262,10 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
     if local.takeover is not None:
         cause = "; ".join(filter(None, (cause, local.takeover.obstacle)))
         hint = local.takeover.hint
-        if not unseen:
+        if local.takeover.stall:
+            text = f"no quorum: {local.takeover.stall}"
+            cause = "; ".join(filter(None, (_failed_links(local), cause)))
+        elif not unseen:
             text = f"{local.node} starts nothing until {local.takeover.partner} answers"
     for each in local.links:
         if each.peer in unseen and each.is_rejected:
@@ -270,6 +274,15 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
             hint = "check this node's clock and certificate: clusterctl cluster health"
             break
     return problem("no-quorum", "error", "quorum", text, cause, hint)
+
+
+def _failed_links(local: LocalView) -> str:
+    """Describe the failed connections to the nodes whose heartbeats do arrive."""
+    return "; ".join(
+        f"the link to {each.peer} ({each.address}): {each.trouble or each.state}"
+        for each in local.links
+        if (each.trouble or each.state != "up") and local.reaches(each.peer)
+    )
 
 
 def _quorum_hint(local: LocalView, unseen: list[NodeName]) -> str:

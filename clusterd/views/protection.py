@@ -33,6 +33,7 @@ from clusterd.state.held_resources import (
     release_bound,
     resets_itself,
     trusted_watchdog,
+    unfreezable_resources,
 )
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
@@ -137,6 +138,7 @@ class _View:
         self._timing = cluster_timing(state, initial).in_force
         self._has_fencing = state.configuration.has_fencing
         self._holdings = cache(lambda member: held_resources(state, member.name))
+        self._unfreezable = cache(lambda node: unfreezable_resources(state, node))
         self._longest_stop = cache(self._find_longest_stop)
         self._bound = cache(lambda member, each: release_bound(state, member, each))
 
@@ -176,6 +178,11 @@ class _View:
     ) -> None:
         """Point out a longer stop on the same node, and an optimistic `release:`."""
         release, found = protection.release, protection.evidence
+        if release is Release.PROCESS and (names := self._unfreezable(member.name)):
+            document["mechanism"] = (
+                "its processes are killed if its node loses quorum, because"
+                f" {abbreviate(names)} cannot be frozen"
+            )
         if release is Release.STOP:
             longest, name = self._longest_stop(member)
             document["waits_for"] = name if longest > protection.stop_wait else ""

@@ -47,6 +47,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
         tiebreaker=_tiebreaker_to_wire(renew.tiebreaker),
         evicted=renew.evicted,
         has_stopped_unleased=renew.has_stopped_unleased,
+        is_exiting=renew.is_exiting,
     )
 
 
@@ -80,6 +81,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
         tiebreaker=_tiebreaker_from_wire(wire),
         evicted=tuple(map(NodeName, wire.evicted)),
         has_stopped_unleased=wire.has_stopped_unleased,
+        is_exiting=wire.is_exiting,
     )
 
 

@@ -228,3 +228,18 @@ def test_use_as_a_resource_is_refused(tmp_path) -> None:
 
     assert [outcome.code for outcome in outcomes] == [7, 6, 0]
     assert "set the cluster property `tiebreaker`" in outcomes[1].reason
+
+
+def test_clusters_of_one_name_keep_their_rounds(location, tmp_path) -> None:
+    unupgraded, _ = pair(location, tmp_path)
+    first = unupgraded.having(cluster_id="shop-1", round="2-b")
+    second = unupgraded.having(cluster_id="shop-2", round="3-c")
+    assert (unupgraded.run("prepare").code, first.run("prepare").code) == (0, 0)
+
+    outcome = second.run("prepare")
+
+    if location.is_dir():
+        assert second.run("claim").code == 0
+    else:
+        assert "is the tie-breaker of cluster shop-1" in outcome.reason
+    assert first.having(cluster="renamed").run("claim").code == 0

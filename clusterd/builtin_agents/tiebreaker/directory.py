@@ -1,6 +1,6 @@
 """A tie-breaker in a directory on a file share, decided by link(2).
 
-    LOCATION/CLUSTER.tiebreaker/ROUND/
+    LOCATION/CLUSTER_ID.tiebreaker/ROUND/
         claims/      temporary files; the round exists as long as this directory does
         test         the ballots: absent until claimed, then the winner's node ID
         takeover

@@ -42,6 +42,8 @@ class Disk:
         self._node_id = node_id
         self._location = location
         self._cluster = cluster.encode()
+        self.former_label = cluster
+        """The label that this cluster used before it had an ID."""
         self._token = token
         self._slot = slot
         self._sanlock = _require_program("sanlock", "sanlock")
@@ -129,7 +131,7 @@ class Disk:
         )
         if content.startswith(_MAGIC + b"\n"):
             cluster = content[:_SECTOR].split(b"\n")[1]
-            if cluster != self._cluster:
+            if cluster not in (self._cluster, self.former_label.encode()):
                 name = cluster.decode(errors="replace")
                 raise self._refusal(f"is the tie-breaker of cluster {name}", erase)
         elif content.startswith(_SBD_MAGIC):

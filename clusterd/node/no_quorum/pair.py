@@ -18,8 +18,9 @@ from clusterd.model.agent import AgentName
 from clusterd.model.format_changes import OVERRIDE_FORMAT, PAIR_FORMAT
 from clusterd.model.lineage import Lineage, have_forked, missed_override
 from clusterd.model.membership import Member
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
+from clusterd.model.pair import is_pair
 from clusterd.model.random_source import RandomSource
 from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.node.effects import Respond
@@ -28,6 +29,7 @@ from clusterd.node.no_quorum.boot_check import BootCheck
 from clusterd.node.no_quorum.override import OverrideWatch, Verdict, override
 from clusterd.node.no_quorum.pair_facts import FactCollector
 from clusterd.node.no_quorum.silence import Silence
+from clusterd.node.no_quorum.stall import StallWatch, claim_delay
 from clusterd.node.no_quorum.takeover import (
     TOO_EARLY,
     TakeoverOutput,
@@ -80,13 +82,14 @@ class Pair:
         self._name, self._raft_id = settings.name, settings.raft_id
         self._driver, self._log, self._context = driver, log, context
         self._silence = silence
-        self._takeover = TwoNodeTakeover(
-            driver, rng, lambda: Way.FENCING in self._rule(context()).ways
-        )
+        self._stall = StallWatch()
+        self._takeover = TwoNodeTakeover(driver, rng, self._fencing_target)
         self._tiebreaker = Tiebreaker(settings)
         self._boot_check = BootCheck(self._tiebreaker, settings.instance)
         self._overrides = OverrideWatch(driver)
-        self._collector = FactCollector(driver, log, self._tiebreaker, self._overrides)
+        self._collector = FactCollector(
+            driver, log, self._tiebreaker, self._overrides, self._stall
+        )
         self._voters = frozenset().union(*driver.voters)
         self._armed = ""
         self._is_stopping = False
@@ -138,6 +141,8 @@ class Pair:
         """Tell whether Raft must not get a message, which may precede any heartbeat."""
         if not self._driver.may_lead and self.mode(self._context()) is Mode.REMOVED:
             return True
+        if self._stall.drops_raft:
+            return True
         ours, theirs = self._log.state.takeovers, message.takeovers
         return ours != theirs and (
             have_forked(ours, theirs) or self._overrides.drops(message, self.lineage(0))
@@ -178,6 +183,11 @@ class Pair:
         is_possible = self._driver.is_in_every_majority  # Spares larger clusters.
         return is_possible and renews_alone(self._facts(self._context()))
 
+    @property
+    def restarts_in_place(self) -> bool:
+        """Whether this node may restart its failed resources without the log."""
+        return self.renews_alone and self._rule(self._context()).may_restart
+
     def on_log_applied(self, now: float) -> None:
         """React to new entries, voters or a new log."""
         self._restart_lease_waits(now)
@@ -203,6 +213,8 @@ class Pair:
         state = self._log.state
         return (
             len(state.full_members) <= 2
+            or is_pair(state.full_members)
+            or bool(self._stall.cause)
             or state.configuration.properties.tiebreaker is not None
             or state.tiebreaker is not None
             or self._collector.removal_reporter is not None
@@ -218,9 +230,17 @@ class Pair:
             context, has_quorum=has_quorum, is_coordinator=is_coordinator
         )
         context.membership.tiebreaker = self._tiebreaker.report
-        if (partner := partner_of(context.state, self._name)) is not None:
+        partner = partner_of(context.state, self._name)
+        if partner is not None and self._collector.vote() is Vote.SHARED:
+            has_leader = bool(self._driver.leader)
+            yield from self._stall.update(partner, context, has_leader=has_leader)
+        else:
+            self._stall.reset()
+        if partner is not None:
             if (contested := self._collector.contested_round()) is not None:
                 silence = self._silence.of(partner.name, context.now)
+                if stalled := self._stall.duration(context.now):
+                    silence = max(silence, stalled - claim_delay(context))
                 yield from self._tiebreaker.claim(contested, silence, context)
             self._campaign_on_contact(partner, context)
             yield from self._check_after_boot(partner, context)
@@ -232,8 +252,19 @@ class Pair:
 
     def _is_lost(self, partner: Member, context: Context) -> bool:
         silence = self._silence.of(partner.name, context.now)
-        is_silent = silence > context.timing.evicts_after
-        return is_silent and not self._overrides.is_heard(context)
+        is_missed = silence > context.timing.evicts_after or bool(self._stall.cause)
+        return is_missed and not self._overrides.is_heard(context)
+
+    def _fencing_target(self) -> Member | None:
+        context = self._context()
+        partner = partner_of(context.state, self._name)
+        is_due = (
+            partner is not None
+            and context.voters == (frozenset({self._raft_id, partner.raft_id}),)
+            and self._is_lost(partner, context)
+            and Way.FENCING in self._rule(context).ways
+        )
+        return partner if is_due else None
 
     @property
     def is_unanswered(self) -> bool:
@@ -310,10 +341,13 @@ class Pair:
 
     # Fencing and `confirm-off`.
 
-    def view(self, context: Context) -> TakeoverView | None:
+    def view(
+        self, context: Context, failed: tuple[ResourceName, ...] = ()
+    ) -> TakeoverView | None:
         """Describe the takeover for `status`; None unless the partner is missed."""
         partner = partner_of(context.state, self._name)
-        if partner is None or is_reachable(context, partner):
+        is_heard = partner is not None and is_reachable(context, partner)
+        if partner is None or (is_heard and not self._stall.cause):
             return None
         mode = self.mode(context)
         rule = TABLE[mode]
@@ -328,6 +362,8 @@ class Pair:
             obstacle=obstacle,
             ways=tuple(e for e in rule.ways if has_override or e is not Way.OVERRIDE),
             fencings=self._takeover.fencings,
+            stall=self._stall.cause if is_heard else "",
+            failed=failed,
         )
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
@@ -359,11 +395,17 @@ class Pair:
             return None
         view = self.view(context)
         outputs: Iterable[PairOutput]
-        if isinstance(command, Release) and view and Way.FENCING not in view.ways:
+        reply: Reply
+        if isinstance(command, Release) and view and view.stall:
+            outputs, reply = (), not_safe(f"{view.partner} is not off", view.hint)
+        elif isinstance(command, Release) and view and Way.FENCING not in view.ways:
             outputs, reply = self._confirm(command, view, context)
         elif not has_leader and (
-            isinstance(command, Release) or self._takeover.is_active
+            isinstance(command, Release) or partner_of(context.state, self._name)
         ):
+            # Never queued: it would reset the partner once the fault is repaired.
+            if isinstance(command, StartFencing):
+                self._stall.is_urgent = True
             reply = self._takeover.submit(command, context)
             outputs = self.take_over(context)
         else:
@@ -409,7 +451,7 @@ class Pair:
 
     def tiebreaker_reports(self, context: Context) -> dict[NodeName, TiebreakerReport]:
         """Return the reports of this node and, if it is heard, of its partner."""
-        found = {self._name: self._tiebreaker.report}
+        found = {self._name: self._tiebreaker.status_report(context.now)}
         partner = partner_of(context.state, self._name)
         if partner is not None and is_reachable(context, partner):
             found[partner.name] = context.membership.peers.get(partner.name).tiebreaker

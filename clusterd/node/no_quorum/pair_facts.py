@@ -4,8 +4,10 @@ from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.membership import Member, MemberState, machine_boot_id
 from clusterd.model.names import NodeName
+from clusterd.model.pair import pair_members
 from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.node.no_quorum.override import OverrideWatch
+from clusterd.node.no_quorum.stall import StallWatch
 from clusterd.node.no_quorum.tiebreaker import Tiebreaker
 from clusterd.node.raft_driver import RaftDriver
 from clusterd.node.state_machine import StateMachine
@@ -23,8 +25,9 @@ class FactCollector:
         log: StateMachine,
         tiebreaker: Tiebreaker,
         overrides: OverrideWatch,
+        stall: StallWatch,
     ) -> None:
-        self._driver, self._log = driver, log
+        self._driver, self._log, self._stall = driver, log, stall
         self._tiebreaker, self._overrides = tiebreaker, overrides
         self.removal_reporter: NodeName | None = None
         self.is_checked = False
@@ -35,7 +38,8 @@ class FactCollector:
         state, driver, peers = context.state, self._driver, context.membership.peers
         partner = partner_of(state, context.node)
         is_heard = partner is not None and (
-            is_reachable(context, partner) or self._overrides.is_heard(context)
+            (is_reachable(context, partner) and not self._stall.cause)
+            or self._overrides.is_heard(context)
         )
         if partner is not None and not is_heard and not driver.is_writing_snapshot:
             partner = (
@@ -61,7 +65,8 @@ class FactCollector:
             is_settled=partner is None or _is_settled(partner, context),
             round=self._round(),
             is_changing=driver.is_changing_voters or driver.is_writing_snapshot,
-            is_synced=driver.has_been_in_sync,
+            is_synced=driver.has_been_in_sync
+            or (is_admitted and _has_session(context)),
             is_in_every_majority=driver.is_in_every_majority
             and state.format >= PAIR_FORMAT,
         )
@@ -123,8 +128,15 @@ def _is_admitted_since_boot(context: Context) -> bool:
     )
 
 
+def _has_session(context: Context) -> bool:
+    own = context.state.member(context.node)
+    is_online = own is not None and own.state is MemberState.ONLINE
+    return is_online and context.membership.forfeited < context.membership.session
+
+
 def _is_settled(partner: Member, context: Context) -> bool:
-    members, own = context.state.full_members, context.state.member(context.node)
+    members = pair_members(context.state.full_members)
+    own = context.state.member(context.node)
     if own is not None and not own.has_vote:
         return not any(own.raft_id in half for half in context.voters)
     return (

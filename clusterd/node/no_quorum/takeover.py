@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias
 
-from clusterd.coordinator.membership import Context
+from clusterd.coordinator.membership import Context, is_reachable
 from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
@@ -37,7 +37,6 @@ from clusterd.state.command import (
     Release,
     StartFencing,
 )
-from clusterd.state.pair import partner_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply, not_safe
 
@@ -45,7 +44,7 @@ TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
 
 TOO_EARLY = Refused(
     why=Refusal.NO_QUORUM,
-    text="the other node has not been silent for long enough yet",
+    text="the other node has not been silent or stalled for long enough yet",
     hint="repeat the command",
 )
 REBOOTS_MAX, REBOOT_WINDOW = 3, 3600.0
@@ -55,30 +54,19 @@ A backoff, as in larger clusters, would let the node that keeps failing win the 
 """
 
 
-def lost_partner(context: Context) -> Member | None:
-    """Return the other of two voters if it was seen and has gone silent.
-
-    Returns None if this node is not one of the two, for example after its removal.
-    """
-    other = partner_of(context.state, context.node)
-    voters = frozenset(each.raft_id for each in context.state.full_members)
-    if other is None or context.voters != (voters,):
-        return None
-    peer = context.membership.peers.get(other.name)
-    is_silent = context.now - peer.heard_at > context.timing.evicts_after
-    return other if peer.ever_heard and is_silent else None
-
-
 def with_eviction(state: Replicated, partner: NodeName, context: Context) -> Replicated:
     """Return the state in which the silent partner is not online."""
     member = state.member(partner)
     if member is None or member.state is not MemberState.ONLINE:
         return state
     silence = context.now - context.membership.peers.get(partner).heard_at
+    reason = f"heartbeat timeout after {silence:.1f} s of silence"
+    if is_reachable(context, member):
+        reason = "no Raft log replication, although it sends heartbeats"
     evict = Evict(
         node=partner,
         session=member.session,
-        reason=f"heartbeat timeout after {silence:.1f} s of silence",
+        reason=reason,
         wall=context.wall,
     )
     return apply(state, state.index + 1, Proposal(request="", command=evict))[0]
@@ -96,10 +84,10 @@ class TwoNodeTakeover:
     """Tries to fence the lost partner until that succeeds or the partner returns."""
 
     def __init__(
-        self, driver: RaftDriver, rng: RandomSource, may_fence: Callable[[], bool]
+        self, driver: RaftDriver, rng: RandomSource, target: Callable[[], Member | None]
     ) -> None:
-        """`may_fence` tells whether the node's mode allows a takeover."""
-        self._driver, self._may_fence = driver, may_fence
+        """`target` returns the lost partner, if the node's mode allows a takeover."""
+        self._driver, self._target = driver, target
         self._fencing = FencingDriver(rng, is_racing=True)
         self._origin: Replicated | None = None
         self._state: Replicated | None = None
@@ -172,9 +160,8 @@ class TwoNodeTakeover:
 
     def _update_attempt(self, context: Context) -> Member | None:
         """Start, restart or cancel the attempt; return the partner if there is one."""
-        lost = None if self._driver.leader else lost_partner(context)
-        is_possible = lost is not None and self._may_fence()
-        state = self._driver.preview_log() if is_possible else None
+        lost = None if self._driver.leader else self._target()
+        state = self._driver.preview_log() if lost else None
         partner = state.member(lost.name) if state and lost else None
         if partner is None or state is None:
             self._state = None

@@ -14,6 +14,7 @@ from clusterd.coordinator.membership import Context
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
+from clusterd.model.pair import pair_members
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Operation
 from clusterd.model.tiebreaker import (
@@ -36,6 +37,7 @@ MONITOR_INTERVAL = 10.0
 FIRST_CLAIM, SECOND_CLAIM = 1 / 3, 2 / 3
 """The silence, as a fraction of the lease, after which each of the nodes claims."""
 CLAIM_RETRY = 1.0
+VANISHED_FOR = 300.0
 REPROPOSE_INTERVAL = 1.0
 _CLAIMED = ExitCode.PROMOTED.value
 _MISSING = ExitCode.NOT_RUNNING.value
@@ -69,6 +71,16 @@ class Tiebreaker:
         self.found = ""
         """The latest round that a monitor has found in the storage."""
         self._doubted = ""
+        self._vanished: dict[str, float] = {}
+        """When the latest rounds that had passed their test were found missing."""
+
+    def status_report(self, now: float) -> TiebreakerReport | None:
+        """Return `report`, with a fault that outlasts the replacement of a round."""
+        recent = sum(now - at < VANISHED_FOR for at in self._vanished.values())
+        if self.report is None or recent < 2:
+            return self.report
+        fault = "its rounds keep disappearing; another cluster may be deleting them"
+        return replace(self.report, fault=self.report.fault or fault)
 
     def maintain(
         self, context: Context, *, has_quorum: bool, is_coordinator: bool
@@ -148,6 +160,9 @@ class Tiebreaker:
         if fault and fault != old.fault:
             text = f"the tie-breaker {used.location} is not usable: {fault}"
             yield Note(name="tiebreaker-failed", level=Level.WARNING, text=text)
+        if call is Call.MONITOR and status == _MISSING and used.is_armed:
+            latest = [*self._vanished.items(), (used.token, context.now)]
+            self._vanished = dict([*dict(latest).items()][-2:])
         is_claimed = call in (Call.CLAIM, Call.MONITOR) and status == _CLAIMED
         is_gone = status == _MISSING and context.node == context.state.coordinator
         self.report = replace(
@@ -227,6 +242,7 @@ class Tiebreaker:
                 "round": used.token,
                 "node_id": str(self._raft_id),
                 "slot": str(slot),
+                **({"cluster_id": used.cluster_id} if used.cluster_id else {}),
                 **({"ballot": ballot} if ballot else {}),
             },
         )
@@ -235,7 +251,7 @@ class Tiebreaker:
 
 def _key(call: Call, used: TiebreakerRound) -> tuple[Call, str]:
     if call is Call.PREPARE:
-        return call, f"{used.agent} {used.location} {used.voters}"
+        return call, f"{used.agent} {used.location} {used.voters} {used.cluster_id}"
     return call, used.token
 
 
@@ -245,7 +261,8 @@ def _wanted_round(state: Replicated) -> TiebreakerRound | None:
     A sole voter needs none, but its `prepare` destroys the round that the other knows.
     """
     properties = state.configuration.properties
-    voters = sorted(each.raft_id for each in state.full_members if each.has_vote)
+    members = pair_members(state.full_members) or state.full_members
+    voters = sorted(each.raft_id for each in members if each.has_vote)
     if not properties.tiebreaker or len(voters) > 2 or state.awaits_confirmation:
         return None  # Before the confirmation, the old cluster may be using it.
     return TiebreakerRound(
@@ -253,6 +270,7 @@ def _wanted_round(state: Replicated) -> TiebreakerRound | None:
         agent=str(AgentName.parse(properties.tiebreaker_agent or DEFAULT_AGENT)),
         location=properties.tiebreaker,
         voters=tuple(voters),
+        cluster_id=state.cluster_id,
     )
 
 

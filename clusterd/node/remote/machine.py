@@ -49,10 +49,10 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.remote.messages import Submitted, Subscribe, Unsubscribe, View
 from clusterd.node.remote.outbox import Outbox
-from clusterd.node.remote.supervisor import LocalSupervisor, Restarted
 from clusterd.node.remote.voter_links import VoterLinks
 from clusterd.node.resource_host import ResourceHost
 from clusterd.node.settings import NodeSettings
+from clusterd.node.supervisor import LocalSupervisor, Restarted
 from clusterd.safety.timing import remote_timing
 from clusterd.state.command import Command, SetAttributes
 from clusterd.state.remotes.authorization import authorize
@@ -345,9 +345,8 @@ class RemoteMachine:
                 match each:
                     case Note():
                         effects.append(LogNote(note=each))
-                    case Restarted(name=name):
-                        failures = self._outbox.withdraw_failures(name)
-                        effects.extend(self._mark_recorded(failures))
+                    case Restarted():
+                        self._outbox.withdraw_results(each.is_outdated)
                     case _:
                         effects.extend(self._host.feed_executor(each))
         return effects

@@ -6,16 +6,16 @@ order.
 
 import math
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from itertools import islice
 
-from clusterd.executor.reports import COUNT_MAX
-from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.executor.reports import COUNT_MAX, logged_id
+from clusterd.model.names import NodeName
 from clusterd.model.result import NOTICED, OperationResult
 from clusterd.node.effects import Effect, Respond, SendVoter
 from clusterd.node.proposer import MAX_PENDING_PROPOSALS, PROPOSAL_TIMEOUT
 from clusterd.node.remote.messages import Submit, Submitted
-from clusterd.node.remote.supervisor import logged_id
 from clusterd.state.command import Command, Record
 from clusterd.state.remotes.authorization import RESULTS_MAX
 from clusterd.state.reply import Refusal, Refused, Reply
@@ -61,17 +61,9 @@ class Outbox:
         if len(self._results) < COUNT_MAX:  # The executor reports the others again.
             self._results.setdefault(key, result)
 
-    def withdraw_failures(self, name: ResourceName) -> list[OperationResult]:
-        """Remove and return the queued monitor failures of a resource."""
-        keys = [
-            key
-            for key, each in self._results.items()
-            if history_name(each.instance) == name
-            and each.operation == "monitor"
-            and each.is_failure
-            and not each.is_probe
-        ]
-        return [self._results.pop(key) for key in keys]
+    def withdraw_results(self, is_outdated: Callable[[OperationResult], bool]) -> None:
+        """Remove these queued results."""
+        self._results = {k: e for k, e in self._results.items() if not is_outdated(e)}
 
     def add_command(
         self, command: Command, correlation_id: int | None, now: float

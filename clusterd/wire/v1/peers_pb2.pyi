@@ -66,7 +66,7 @@ class Pong(_message.Message):
     def __init__(self, stamp: _Optional[float] = ...) -> None: ...
 
 class Renew(_message.Message):
-    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time", "idle_voters", "idle_peers", "tiebreaker", "evicted", "has_stopped_unleased")
+    __slots__ = ("sender", "session", "sequence", "sent_at", "boot", "instance", "heard", "refusals", "released", "version", "has_filter", "forfeited", "watchdog", "saved", "raft_id", "covers_remotes", "stalled", "has_stale_view", "overdue", "watchdog_caveat", "lineage", "write_time", "idle_voters", "idle_peers", "tiebreaker", "evicted", "has_stopped_unleased", "is_exiting")
     class HeardEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -101,6 +101,7 @@ class Renew(_message.Message):
     TIEBREAKER_FIELD_NUMBER: _ClassVar[int]
     EVICTED_FIELD_NUMBER: _ClassVar[int]
     HAS_STOPPED_UNLEASED_FIELD_NUMBER: _ClassVar[int]
+    IS_EXITING_FIELD_NUMBER: _ClassVar[int]
     sender: str
     session: int
     sequence: int
@@ -128,7 +129,8 @@ class Renew(_message.Message):
     tiebreaker: TiebreakerReport
     evicted: _containers.RepeatedScalarFieldContainer[str]
     has_stopped_unleased: bool
-    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ..., idle_voters: _Optional[_Iterable[int]] = ..., idle_peers: _Optional[_Iterable[str]] = ..., tiebreaker: _Optional[_Union[TiebreakerReport, _Mapping]] = ..., evicted: _Optional[_Iterable[str]] = ..., has_stopped_unleased: _Optional[bool] = ...) -> None: ...
+    is_exiting: bool
+    def __init__(self, sender: _Optional[str] = ..., session: _Optional[int] = ..., sequence: _Optional[int] = ..., sent_at: _Optional[float] = ..., boot: _Optional[str] = ..., instance: _Optional[str] = ..., heard: _Optional[_Mapping[str, float]] = ..., refusals: _Optional[_Iterable[_Union[Refusal, _Mapping]]] = ..., released: _Optional[int] = ..., version: _Optional[str] = ..., has_filter: _Optional[bool] = ..., forfeited: _Optional[int] = ..., watchdog: _Optional[float] = ..., saved: _Optional[_Union[Saved, _Mapping]] = ..., raft_id: _Optional[int] = ..., covers_remotes: _Optional[bool] = ..., stalled: _Optional[_Iterable[str]] = ..., has_stale_view: _Optional[bool] = ..., overdue: _Optional[_Iterable[str]] = ..., watchdog_caveat: _Optional[str] = ..., lineage: _Optional[_Union[Lineage, _Mapping]] = ..., write_time: _Optional[float] = ..., idle_voters: _Optional[_Iterable[int]] = ..., idle_peers: _Optional[_Iterable[str]] = ..., tiebreaker: _Optional[_Union[TiebreakerReport, _Mapping]] = ..., evicted: _Optional[_Iterable[str]] = ..., has_stopped_unleased: _Optional[bool] = ..., is_exiting: _Optional[bool] = ...) -> None: ...
 
 class TiebreakerReport(_message.Message):
     __slots__ = ("token", "has_won_test", "is_used_up", "fault")

@@ -12,7 +12,6 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta, Primitive, Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import ReleaseRequested
-from clusterd.node.no_quorum.takeover import lost_partner
 from clusterd.state.backup import saved_part
 from clusterd.state.command import (
     ConfirmRestore,
@@ -410,4 +409,5 @@ def test_removed_node_has_no_partner() -> None:
     world.split = True
     world.run(5.0)
 
-    assert lost_partner(removed._context()) is None
+    assert removed.facts(world.now).takeover is None
+    assert len(removed.voters) == 2

@@ -1,4 +1,4 @@
-"""Restart failed non-exclusive resources on a remote member while it has no quorum.
+"""Restart failed resources in place while this node has no quorum.
 
 A local restart is a stop and a start with the parameters in use, and then the monitors
 again. The log never sees these operations: it says that the resource runs, and the
@@ -6,20 +6,24 @@ restart makes that true again. An operation from the cluster always takes preced
 """
 
 import math
-import re
-from dataclasses import dataclass, replace
+from collections.abc import Container
+from dataclasses import dataclass, field, replace
 
 from clusterd.executor.inputs import Begin, Recorded
+from clusterd.executor.reports import logged_id
 from clusterd.model.exclusive import release_of
 from clusterd.model.inheritance import longest_timeout
+from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import machine_boot_id
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.remote_placement import may_run_on
-from clusterd.model.resource import OnFail, Primitive
+from clusterd.model.resource import OnFail, Primitive, Release
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import HoldKind, Operation
+from clusterd.model.stop_plan import needed_by, prerequisites
 from clusterd.state.activity import is_active, is_promoted
+from clusterd.state.held_resources import held_resources
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, is_managed, why_stopped
 
@@ -29,14 +33,8 @@ LONGEST_PAUSE = 60.0
 STREAK_TIMEOUT = 600.0
 """Seconds without a restart after which the pause starts again at `FIRST_PAUSE`."""
 
-_LOCAL_SUFFIX = re.compile(r"~[^@]*")
 _OPERATION_META = ("name", "on_fail", "start_delay", "interval", "timeout")
 """Meta attributes that belong to one operation and not to the resource."""
-
-
-def logged_id(operation_id: str) -> str:
-    """Return the ID under which the log knows an operation that was renewed locally."""
-    return _LOCAL_SUFFIX.sub("", operation_id)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,6 +42,11 @@ class Restarted:
     """A resource runs again, so its queued failures must not reach the log."""
 
     name: ResourceName
+
+    def is_outdated(self, result: OperationResult) -> bool:
+        """Tell whether a result is such a failure."""
+        is_own = history_name(result.instance) == self.name
+        return is_own and result.is_failure and _is_from_monitor(result)
 
 
 SupervisorOutput = Begin | Recorded | Restarted | Note
@@ -53,6 +56,8 @@ SupervisorOutput = Begin | Recorded | Restarted | Note
 class _Resource:
     failed_monitor: str = ""
     """The logged ID of the monitor that found it failed; empty while it is healthy."""
+    reported: set[str] = field(default_factory=set)
+    """The IDs under which the executor reports that failure."""
     monitors: tuple[Operation, ...] = ()
     step: str = ""
     """The ID of the local stop or start in progress."""
@@ -73,6 +78,15 @@ class LocalSupervisor:
         self._resources: dict[ResourceName, _Resource] = {}
         self._orphans: list[Recorded] = []
         self._due_at = math.inf
+        self._has_lease = False
+        self._excluded: Container[ResourceName] = ()
+        self.is_idle = True
+        """Nothing has failed, and no result is waiting for `poll`."""
+
+    @property
+    def failed(self) -> tuple[ResourceName, ...]:
+        """The resources whose monitor has failed."""
+        return tuple(name for name, e in self._resources.items() if e.failed_monitor)
 
     def deadline(self) -> float:
         """Return when `poll` must be called next; infinity if nothing is waiting."""
@@ -88,6 +102,7 @@ class LocalSupervisor:
                 resource = _Resource()
                 if (failure := history.failure) and _is_from_monitor(failure):
                     resource.failed_monitor = failure.operation_id
+                    self.is_idle = False
             # The monitors keep running between the end of a session and the next probe.
             if not history.needs_probe:
                 resource.monitors = tuple(history.recurring.values())
@@ -101,22 +116,35 @@ class LocalSupervisor:
             if resource is not None and resource.step == result.operation_id:
                 resource.result = result
             self._orphans.append(Recorded(operation_id=result.operation_id))
+            self.is_idle = False
             return False
         if resource is None or result.outcome in (Outcome.LOST, Outcome.CANCELLED):
             return True
         if not _is_from_monitor(result):
             if result.operation in ("start", "stop"):
-                resource.failed_monitor = ""
+                resource.failed_monitor, resource.reported = "", set()
         elif result.is_failure:
-            resource.failed_monitor = name
-        elif resource.failed_monitor == name:
+            resource.failed_monitor, self.is_idle = name, False
+            resource.reported.add(name)
+        elif resource.failed_monitor == name or _is_replaced(resource):
             resource.failed_monitor = ""
         return True
 
     def poll(
-        self, view: Replicated, boot: str, now: float, *, is_alone: bool
+        self,
+        view: Replicated,
+        boot: str,
+        now: float,
+        *,
+        is_alone: bool,
+        has_lease: bool = False,
+        excluded: Container[ResourceName] = (),
     ) -> list[SupervisorOutput]:
-        """Advance the restarts in progress, and begin new ones if `is_alone`."""
+        """Advance the restarts in progress, and begin new ones if `is_alone`.
+
+        Exclusive resources are restarted only with `has_lease`.
+        """
+        self._has_lease, self._excluded = has_lease, excluded
         outputs: list[SupervisorOutput] = [*self._orphans]
         self._orphans, self._due_at = [], math.inf
         for name, resource in self._resources.items():
@@ -124,6 +152,7 @@ class LocalSupervisor:
                 outputs += self._continue(name, resource, resource.result, view, boot)
             elif is_alone and resource.failed_monitor and not resource.step:
                 outputs += self._begin(name, resource, view, boot, now)
+        self.is_idle = not self.failed
         return outputs
 
     def _begin(
@@ -165,6 +194,8 @@ class LocalSupervisor:
             resource.failed_monitor = ""
             text = f"{name} was restarted locally"
             outputs += [Restarted(name), _note(Level.NOTICE, text)]
+            outputs += [Recorded(operation_id=e) for e in sorted(resource.reported)]
+            resource.reported = set()
         elif start := self._local_operation("start", name, view, boot):
             resource.step = start.operation_id
             return [Begin(operation=start)]
@@ -185,10 +216,21 @@ class LocalSupervisor:
         started = history.started
         is_running = history.needs_probe or (is_active(history) and not history.pending)
         primitive = _restartable_primitive(view, self._node, name)
+        if started.exclusive or release_of(view.configuration, name) is not None:
+            # The stop of a file system would kill the resources that use it.
+            is_storage = held_resources(view, self._node).get(name) is Release.FENCE
+            is_storage &= name not in started_without_quorum(view.configuration)
+            # The log would take the failure of any other monitor as proof of a stop.
+            is_recurring = not _is_replaced(self._resources[name])
+            is_known = is_recurring and not history.needs_probe
+            if is_storage or not (is_known and self._has_lease):
+                return None
+        needed = needed_by(name, prerequisites(view.configuration))
         if (
             primitive is None
             or not is_running
-            or started.exclusive
+            or name in self._excluded
+            or not set(self.failed).isdisjoint(needed)
             or is_promoted(history)
             # After a reboot the cluster may have moved on, for example by evacuation.
             or machine_boot_id(boot) != machine_boot_id(member.boot)
@@ -213,25 +255,34 @@ class LocalSupervisor:
 def _restartable_primitive(
     view: Replicated, node: NodeName, name: ResourceName
 ) -> Primitive | None:
-    """Return the primitive if it needs no lease and the cluster would restart it."""
+    """Return the primitive if the cluster would restart it."""
     configuration = view.configuration
     top, primitive = configuration.top_of(name), configuration.primitive(name)
-    if top is None or primitive is None or release_of(configuration, name) is not None:
+    if top is None or primitive is None:
         return None
     is_kept_away = any(
         each.kind is HoldKind.STANDBY
         or (each.kind is HoldKind.BAN and each.resource in (name, top.name))
         for each in view.status.holds
+        if each.node == node
     )
     is_wanted = (
         not is_kept_away
-        and may_run_on(configuration, view.status, node, name)
+        and (
+            not view.is_remote(node)
+            or may_run_on(configuration, view.status, node, name)
+        )
         and not why_stopped(top, view)
         and is_managed(top, name, view)
         and not in_maintenance(node, view)
         and all(e.on_fail in (None, OnFail.RESTART) for e in primitive.recurring())
     )
     return primitive if is_wanted else None
+
+
+def _is_replaced(resource: _Resource) -> bool:
+    """Tell whether the monitor that failed is none of the recurring ones."""
+    return all(e.operation_id != resource.failed_monitor for e in resource.monitors)
 
 
 def _is_from_monitor(result: OperationResult) -> bool:

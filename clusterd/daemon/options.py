@@ -14,6 +14,7 @@ SELF_RESET_OPTION = "--self-reset"
 SUBCOMMANDS = {
     "install": "install the systemd units and manual pages; start the service",
     "uninstall": "stop the service and remove those files; keep the data",
+    "drain": "move the resources away; the units run this when they stop",
     "try": "start a temporary cluster on this machine, without root",
     "examples": "print the directory with the example configurations",
 }

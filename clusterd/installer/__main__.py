@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from clusterd.host.package_data import PACKAGE_DATA
+from clusterd.installer.drain import drain
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.install import ROOT, install
 from clusterd.installer.trial import run_trial
@@ -42,6 +43,8 @@ def _run(options: argparse.Namespace) -> int:
         case "uninstall":
             root = options.root.resolve()
             uninstall(PACKAGE_DATA, root, _report, force=options.force)
+        case "drain":
+            return drain(_report, is_shutdown=options.shutdown)
         case "try":
             return run_trial(options.nodes, options.config, options.command, _report)
         case _:
@@ -93,6 +96,15 @@ def _parser() -> argparse.ArgumentParser:
             metavar="DIR",
             help="change the files below DIR, and start or stop nothing",
         )
+    draining = commands.add_parser(
+        "drain",
+        description="Wait for nodes that are coming back, put this node in standby"
+        " until its daemon starts again, and wait for the resources to move. The"
+        " systemd units run this; by hand, use `clusterctl standby`.",
+    )
+    draining.add_argument(
+        "--shutdown", action="store_true", help="the whole machine is going down"
+    )
     trying = commands.add_parser(
         "try",
         description="Start a temporary cluster on the loopback interface and open a"

@@ -20,6 +20,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
@@ -215,7 +216,7 @@ class _Resource:
 
     def stop(self) -> int:
         """Stop the unit and its workers; block it if exclusive, else release it."""
-        if _is_exclusive():
+        if _is_exclusive() or self._is_daemon_stopping:
             try:
                 self._enforce()
             except (EnforcementError, OSError) as error:  # It must still be stopped.
@@ -253,6 +254,8 @@ class _Resource:
 
     def reload(self) -> int:
         """Have the unit reload its configuration."""
+        if self._is_daemon_stopping:
+            self._enforce()
         if self._script:
             return _run_script(self._script, "reload")
         result = self._bus.job("ReloadUnit", self._name)
@@ -357,12 +360,24 @@ class _Resource:
         if problem:
             raise EnforcementError(problem)
 
+    @cached_property
+    def _is_daemon_stopping(self) -> bool:
+        """Whether `systemctl stop` or `restart` is draining this node.
+
+        Each job of a unit that is ordered before the daemon would wait for that.
+        """
+        daemon = Unit(self._bus, DAEMON_UNIT)
+        is_stopping = daemon.has_job and daemon.state in ("active", "deactivating")
+        return is_stopping and not self._bus.is_shutting_down()
+
     def _write_drop_in(self, unit: Unit, *, ordered: bool = True) -> bool:
         text = drop_in_text(
             unit.name,
             self._lease.block_file,
             is_worker=unit is not self._unit,
-            ordered=ordered and not unit.related("After") & _AFTER_DAEMON,
+            ordered=ordered
+            and not self._is_daemon_stopping
+            and not unit.related("After") & _AFTER_DAEMON,
         )
         return write_drop_in(unit.name, text, unit.get("DropInPaths"))
 

@@ -24,6 +24,12 @@ NETWORK = "203.0.113"
 NETWORK6 = "2001:db8:"
 BOOT_SCRIPT = Path(__file__).with_name("boot.sh")
 SYSTEM_BUS = "/run/dbus/system_bus_socket"
+STOP_WITHOUT_DRAIN = """\
+mkdir -p /run/systemd/system/clusterd.service.d
+printf '[Service]\\nExecStop=\\n' >/run/systemd/system/clusterd.service.d/no-drain.conf
+systemctl daemon-reload && systemctl stop clusterd
+"""
+"""A script that ends the daemon while its node holds resources."""
 _JOIN_CGROUP = ("sh", "-c", 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs" && exec "$@"')
 _ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
 

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.node.no_quorum.silence import FIRST_CONTACT_WAIT
-from scripts.lab.storm.faults import FAULTS
+from scripts.lab.storm.faults import FAULTS, drop_packets
 from tests.lab.debian import can_install_packages, clusterd_package
 from tests.lab.packaged_pair import packaged_pair
 
@@ -57,6 +57,25 @@ class AnyPair:
                 pair.restore()
         assert pair.holders() == [idle]
 
+    def test_reboots_may_follow_each_other_at_once(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("two reboots"):
+            pair.reboot(idle)
+            idle.await_boot()
+            pair.shut_down(holder)
+            assert pair.holders() == [idle]
+            assert pair.status(idle)["quorum"]["has"]
+
+    def test_stop_and_restart_of_the_service_move_the_resources(self, pair):
+        holder, idle = pair.restore()
+        with pair.lossless("stop and restart"):
+            holder.run("systemctl", "stop", "clusterd")
+            assert pair.holders() == [idle]
+            time.sleep(PAST_THE_LEASE)
+            holder.run("systemctl", "start", "clusterd")
+            idle.run("systemctl", "restart", "clusterd")
+            assert pair.restore() == (holder, idle)
+
     def test_power_cut_of_the_idle_node_loses_no_request(self, pair):
         holder, idle = pair.restore()
         with pair.lossless("power cut of the idle node", may_fence=[idle.name]):
@@ -76,6 +95,22 @@ class PairWithFailover(AnyPair):
 
 
 class PairWithOverride(AnyPair):
+    def test_closed_port_on_the_idle_node_does_not_block_a_recovery(self, pair):
+        holder, idle = pair.restore()
+        heal = drop_packets("input", "tcp dport 7447")(idle, holder)
+        try:
+            pair.wait("the report", lambda: pair.problems(holder))
+            time.sleep(PAST_THE_LEASE)
+            assert idle.address in json.dumps(pair.status(holder)["problems"])
+            with pair.measured("crash of HAProxy beside a closed port"):
+                holder.run("sh", "-c", "kill -KILL $(pidof haproxy)")
+            if not isinstance(self, TestBare):
+                pair.wait("the takeover", lambda: pair.status(holder)["coordinator"])
+        finally:
+            heal()
+        assert pair.holders() == [holder]
+        pair.site.ctl("cleanup --yes --no-wait", node=holder.name, may_fail=True)
+
     def test_outdated_node_serves_after_a_blackout_and_the_other_rejoins(self, pair):
         holder, idle = pair.restore()
         pair.shut_down(idle)
@@ -155,12 +190,13 @@ class TestFenceDevice(PairWithFailover, PairWithOverride):
             pair.site.ctl(f"online {idle.name} --yes", node=holder.name)
             pair.restore()
 
-    def test_holder_wins_a_partition_after_an_outage_of_the_devices(self, pair):
+    @pytest.mark.parametrize("outage", range(12, 22))
+    def test_holder_wins_a_partition_after_an_outage_of_the_devices(self, pair, outage):
         holder, idle = pair.restore()
         with pair.lossless("partition", may_fence=[idle.name]):
             with pair.power.lock:
                 heal = FAULTS["partition"].inject(idle, holder)
-                time.sleep(PAST_THE_LEASE + 4.0)
+                time.sleep(outage)
             pair.wait("the takeover", lambda: pair.status(holder)["quorum"]["has"])
             heal()
         assert pair.site.fenced == [idle.name]
@@ -278,6 +314,7 @@ class TestBare(PairWithOverride):
         pair.shut_down(holder)
         idle.power_on()
         pair.wait("the daemon", lambda: "no-quorum" in pair.problems(idle))
+        time.sleep(FIRST_CONTACT_WAIT)
         pair.site.ctl("cluster recover --yes", node=idle.name)
         pair.await_service()
 

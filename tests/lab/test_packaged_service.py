@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.rack import STOP_WITHOUT_DRAIN
 from scripts.lab.waiting import wait_until
 from tests.lab.systemd_host import (
     SystemdHost,
@@ -84,7 +85,7 @@ def test_lease_expiry_kills_unmarked_processes_and_units(host: SystemdHost) -> N
     before, unit = processes(host), processes(host, "web")
     assert len(before) == len(unit) == 2
 
-    assert host.run("systemctl", "stop", "clusterd")[0] == 0
+    assert host.run("sh", "-c", STOP_WITHOUT_DRAIN)[0] == 0
     alive = " ".join(f"/proc/{pid}" for pid in (*before, *unit))
     deadline = time.monotonic() + TIMEOUT
     while host.run("sh", "-c", f"ls -d {alive} 2>&1 | grep -v cannot")[0] == 0:
@@ -118,6 +119,14 @@ def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     ctl(host, "wait")
     assert host.run("systemctl", "stop", "clusterd")[0] == 0
     assert host.run("pgrep", "-f", "bin/clusterd ")[0] == 1
+
+    # The stop has drained the node, and the start ends that.
+    assert host.run("pgrep", "sleep")[0] == 1
+    assert host.run("systemctl", "start", "clusterd")[0] == 0
+    wait_until("the unit's start", lambda: processes(host, "web"), timeout=TIMEOUT)
+    history = ctl(host, "history")
+    assert "web stopped" in history
+    assert "failed" not in history
 
 
 def test_status_shows_why_the_daemon_refused_to_start(host: SystemdHost) -> None:

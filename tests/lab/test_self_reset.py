@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from scripts.lab.forming import form_on_rack
-from scripts.lab.rack import NETWORK
+from scripts.lab.rack import NETWORK, STOP_WITHOUT_DRAIN
 from scripts.lab.waiting import wait_until
 from tests.lab.debian import can_install_packages, clusterd_package
 from tests.lab.howto.debian_cluster import debian_hosts, use_package
@@ -250,7 +250,7 @@ def test_one_of_two_nodes_resets_only_after_giving_up_its_vote(package, tmp_path
         site.check_waiting_without_reset()
 
         site.deploy(OWN_AGENT)
-        shell(site.holder, "touch /run/stop-fails; systemctl stop clusterd")
+        shell(site.holder, f"touch /run/stop-fails; {STOP_WITHOUT_DRAIN}")
         site.holder.cut_off()
 
         site.check_reset_before_failover()

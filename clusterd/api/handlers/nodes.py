@@ -104,7 +104,11 @@ def standby(
     Refused if a resource would have no eligible node, unless `override` lists
     `last-home`.
     """
-    held = {h.node for h in state.status.holds if h.kind is HoldKind.STANDBY}
+    held = {  # A lasting standby replaces one that ends when the node is back.
+        each.node
+        for each in state.status.holds
+        if each.kind is HoldKind.STANDBY and (until_reboot or not each.until_reboot)
+    }
     pending = [each for each in nodes if each not in held]
     commands = [
         SetHold(

@@ -15,7 +15,7 @@ import clusterd
 from clusterd.api.client import ApiError, LocalClient
 from scripts.lab.forming import form_on_rack
 from scripts.lab.host import LabError
-from scripts.lab.rack import Rack
+from scripts.lab.rack import STOP_WITHOUT_DRAIN, Rack
 from scripts.lab.waiting import wait_until
 from tests.lab.matrix import observer
 from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
@@ -280,7 +280,7 @@ class Scenario:
                 victim.run(*signal_daemon, "STOP")
                 return lambda: victim.resets or victim.run(*signal_daemon, "CONT")
             case "daemon-down":
-                victim.run("systemctl", "stop", "clusterd")
+                victim.run("sh", "-c", STOP_WITHOUT_DRAIN)
                 start = ("systemctl", "start", "clusterd")
                 return lambda: victim.resets or victim.run(*start)
             case "daemon-killed":

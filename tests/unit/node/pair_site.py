@@ -6,8 +6,9 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import StopRequested
 from clusterd.state.command import Release, SetHold
 from clusterd.state.reply import Accepted
+from clusterd.views.drain import SHUTDOWN, return_wait
 from tests.unit.node.harness import N1, N2, N3
-from tests.unit.node.pairs import KINDS, other, pair, power_off, problems
+from tests.unit.node.pairs import KINDS, other, pair, power_off, problems, status
 
 NODES = (N1, N2)
 SETTLE = 16.0
@@ -18,6 +19,7 @@ class PairSite:
     """A pair of one of `KINDS`, or with a witness. The resource begins on n1."""
 
     def __init__(self, kind, text=None, **options):
+        self.kind = kind
         self.world = world = pair(text or KINDS.get(kind, KINDS["bare"]), **options)
         if kind == "witness":
             world.join(N3, through=N1, is_witness=True)
@@ -51,10 +53,15 @@ class PairSite:
         """Do what `clusterd-drain` and the daemon do at `systemctl poweroff`."""
         world = self.world
         machine, computer = world.machine(node), world.computers[node]
-        if machine.facts(world.now).leader:
-            hold = Hold(kind=HoldKind.STANDBY, node=node, until_reboot=True)
+        began = world.now
+        while computer.machine and return_wait(status(world, node)) > world.now - began:
+            world.run(0.25)
+        if computer.machine and machine.facts(world.now).leader:
+            hold = Hold(
+                kind=HoldKind.STANDBY, node=node, until_reboot=True, message=SHUTDOWN
+            )
             world.submit(node, SetHold(hold=hold))
-            self.wait(lambda: not computer.active)
+            self.wait(lambda: not computer.active and not _is_busy(machine.state))
         world.feed(node, StopRequested())
         self.wait(lambda: not computer.machine or machine.may_stop(world.now), 15.0)
         power_off(world, node)
@@ -108,3 +115,7 @@ class PairSite:
             and world.state(N1) == world.state(N2)
             and problems(world, N1).keys() <= {"no-failover"}
         )
+
+
+def _is_busy(state):
+    return any(each.pending for each in state.status.history.values())

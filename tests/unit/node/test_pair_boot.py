@@ -369,3 +369,18 @@ def test_remote_member_follows_the_node_that_overrode(first):
 
     state = site.world.state
     assert site.wait(lambda: state(N2).member("r1").state is MemberState.ONLINE, 60.0)
+
+
+@pytest.mark.parametrize("kind", [*KINDS, "witness"])
+def test_drain_waits_for_the_returning_peer(kind):
+    site = PairSite(kind)
+    world, gaps = site.world, []
+    site.shutdown(N2)
+    site.wait()
+    world.watch = lambda: world.holders() or gaps.append(world.now)
+
+    site.boot(N2)
+    site.shutdown(N1)
+
+    assert world.holders() == [N2]
+    assert max(gaps) - min(gaps) < world.timing.heartbeat

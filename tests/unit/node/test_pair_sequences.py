@@ -35,10 +35,9 @@ def is_possible(site, name, node=None):
     return (node in site.running()) != (name == "boot")
 
 
-def play(kind, sequence, *, settles):
-    site = PairSite(kind)
+def play(site, sequence, *, settles):
     world = site.world
-    site.may_run_twice = kind == "available" and ("partition",) in sequence
+    site.may_run_twice = site.kind == "available" and ("partition",) in sequence
     for name, *nodes in sequence:
         if not is_possible(site, name, *nodes):
             continue
@@ -76,7 +75,7 @@ def play(kind, sequence, *, settles):
 def test_every_sequence(length, kind, settles):
     for sequence in sequences(length):
         try:
-            play(kind, sequence, settles=settles)
+            play(PairSite(kind), sequence, settles=settles)
         except AssertionError as error:
             error.add_note(f"sequence: {sequence}")
             raise

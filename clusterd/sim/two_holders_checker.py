@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+from clusterd.model.inheritance import longest_timeout
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import HoldKind
@@ -32,7 +33,10 @@ class TwoHolders:
         self._loop, self._timing = loop, timing
         self._truth, self._calm_since = truth, calm_since
         self._is_held = self._keeps_contact = False
-        self._held_at = 0.0
+        self._held_at = self._stop_timeout = 0.0
+        self._absent: set[NodeName] = set()
+        self._absent_at: dict[NodeName, float] = {}
+        """When each host was last not online."""
 
     def begin(self, *, keeps_contact: bool) -> None:
         """Check from now on; `keeps_contact`: no fault interrupts the heartbeats."""
@@ -45,11 +49,18 @@ class TwoHolders:
         histories = (state.status.of(each.name, VIP) for each in state.hosts)
         if self._is_held:
             self._held_at = self._loop.now
-        self._is_held = (
-            any(each.kind is HoldKind.MAINTENANCE for each in state.status.holds)
-            or any(each is not None and each.failure for each in histories)
-            or any(each.state is not MemberState.ONLINE for each in state.hosts)
-        )
+        self._is_held = any(
+            each.kind is HoldKind.MAINTENANCE for each in state.status.holds
+        ) or any(each is not None and each.failure for each in histories)
+        for name in self._absent:
+            self._absent_at[name] = self._loop.now
+        self._absent = {
+            e.name for e in state.hosts if e.state is not MemberState.ONLINE
+        }
+        configuration = state.configuration
+        if (vip := configuration.primitive(VIP)) is not None:
+            timeout = longest_timeout(configuration.operation_defaults, vip, "stop")
+            self._stop_timeout = min(timeout, max(STOP_TIMEOUTS))
 
     def _appeared(self, name: ResourceName, _: NodeName) -> None:
         if name == VIP:
@@ -66,8 +77,11 @@ class TwoHolders:
             raise InvariantError("one-holder-on-contact", text)
         if calm is None or self._is_held or len(holders) < 2:
             return
-        lasted = self._loop.now - max(calm, self._held_at)
-        if lasted > RESOLVED_WITHIN * self._timing.loss + 2 * max(STOP_TIMEOUTS):
+        if not self._absent.isdisjoint(holders):
+            return
+        returns = (self._absent_at.get(each, 0.0) for each in holders)
+        lasted = self._loop.now - max(calm, self._held_at, *returns)
+        if lasted > RESOLVED_WITHIN * self._timing.loss + self._stop_timeout:
             text = (
                 f"{VIP} is on {' and '.join(holders)}, {lasted:.0f} s after any fault"
             )

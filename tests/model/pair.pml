@@ -22,6 +22,7 @@ byte winner = NOBODY;
 bool up[2] = true, synced[2] = true, admitted[2] = true, checked[2], superseded[2], runs[2];
 byte claim[2] = ROUND_OPEN;
 bool link = true;
+bool misses[2]; /* It takes a connected peer for lost: a stall, or a late heartbeat. */
 
 #define CONTACT (link && up[0] && up[1])
 #define is_removed(n) false
@@ -29,7 +30,7 @@ bool link = true;
 #define is_superseded(n) superseded[n]
 #define vote(n) (voter[n] == BOTH -> VOTE_SHARED : (voter[n] == n -> VOTE_ONLY : VOTE_NONE))
 #define is_checked(n) (checked[n] || admitted[n])
-#define hears_peer(n) CONTACT
+#define hears_peer(n) (CONTACT && !misses[n])
 #define is_settled(n) (voter[n] != n && voter[n] == appended[n])
 #define TWO_VOTERS(n) (voter[n] == BOTH && appended[n] == BOTH)
 #define is_changing(n) (voter[n] != appended[n])
@@ -52,6 +53,7 @@ bool alone[2];
 #define HAS_WAY_OUT(n) (LEADS(n) || MAY_CONFIRMATION(mode[n]) || MAY_OVERRIDE(mode[n]))
 
 inline derive(n) {
+  misses[n] = misses[n] && CONTACT && voter[n] == BOTH;
   mode[n] = MODE(n);
   alone[n] = RENEWS_ALONE(n);
   assert(!up[n] || up[1 - n] || HAS_WAY_OUT(n))
@@ -68,16 +70,28 @@ inline take_over() {
   is_covered[i] = false
 }
 
+/* Print each change of mode once. The nodes are symmetric. */
+c_code {
+  void record(int from, int to) {
+    static char seen[OFF + 1][OFF + 1];
+    if (!seen[from][to]) printf("transition %d %d\n", from, to);
+    seen[from][to] = 1;
+  }
+}
+
 active proctype pair() {
   bit i;
   bool was_command;
+  byte before;
   do
   :: atomic {
     if :: i = 0 :: i = 1 fi;
+    before = (up[0] -> mode[0] : OFF);
     if
     :: link = !link
     :: up[i] -> switch_off(i)
     :: !up[i] -> up[i] = true
+    :: CONTACT && voter[i] == BOTH -> misses[i] = !misses[i]
 
     /* Heartbeats. Of two waiting nodes, either can have served last. */
     :: CONTACT && !DISPUTED && !(is_ahead[0] && is_ahead[1]) ->
@@ -136,7 +150,8 @@ active proctype pair() {
       assert(!was_command || LEADS(i));
       i = 0; was_command = false
     };
-    VISIT_MODE(mode[0])
+    c_code { record(Ppair->before, now.up[0] ? now.mode[0] : OFF); };
+    before = 0
   }
   od
 }

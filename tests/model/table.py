@@ -37,9 +37,7 @@ def header(table):
     for name, modes in columns.items():
         tests = " || ".join(f"m == {constant(each)}" for each in modes)
         lines.append(f"{name}(m) ({tests or 'false'})")
-    # The verifier lists the statements that it never reaches.
-    visits = (f':: m == {constant(e)} -> printf("{constant(e)}")' for e in Mode)
-    lines.append(f"VISIT_MODE(m) if {' '.join(visits)} fi")
+    lines.append(f"OFF {len(Mode)}")
     return "".join(f"#define {each}\n" for each in lines)
 
 

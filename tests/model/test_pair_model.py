@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from clusterd.safety.pair_mode import TABLE, Mode, Way
-from tests.model.table import constant, header
+from tests.model.table import header
+from tests.unit.node.pair_site import NODES, PairSite
+from tests.unit.node.test_pair_sequences import play, sequences
 
 pytestmark = [
     pytest.mark.untimed,
@@ -19,14 +21,14 @@ pytestmark = [
 ]
 
 MODEL = Path(__file__).with_name("pair.pml")
+KINDS = ("bare", "tiebreaker", "fence")
 TWO_HOLDERS, NO_WAY_OUT = "runs[0]&&runs[1]", "!(up["
 
 
 def verify(directory, kind, table):
     shutil.copy(MODEL, directory)
     (directory / "table.h").write_text(header(table))
-    # -o3 merges no statements, so that each unreached one is listed.
-    script = f"spin -o3 -D{kind} -a pair.pml && cc -o pan pan.c && ./pan -m2000000"
+    script = f"spin -D{kind} -a pair.pml && cc -o pan pan.c && ./pan -m2000000"
     return subprocess.check_output(["sh", "-c", script], cwd=directory, text=True)
 
 
@@ -34,15 +36,59 @@ def changed(mode, **columns):
     return {**TABLE, mode: replace(TABLE[mode], **columns)}
 
 
-@pytest.mark.parametrize("kind", ["BARE", "TIEBREAKER", "FENCE"])
-def test_one_holder_and_a_way_out_in_every_state(tmp_path, kind):
-    report = verify(tmp_path, kind, TABLE)
+@pytest.fixture(scope="module")
+def reports(tmp_path_factory):
+    return {e: verify(tmp_path_factory.mktemp(e), e.upper(), TABLE) for e in KINDS}
+
+
+def transitions(report):
+    names = [*(each.value for each in Mode), "off"]
+    found = re.findall(r"transition (\d+) (\d+)", report)
+    return {(names[int(old)], names[int(new)]) for old, new in found}
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_one_holder_and_a_way_out_in_every_state(reports, kind):
+    report = reports[kind]
 
     assert "errors: 0" in report, report
     assert "too small" not in report
     outside = {Mode.REMOVED, Mode.NO_PAIR}
-    outside |= set() if kind == "TIEBREAKER" else {Mode.ROUND_LOST, Mode.ROUND_OPEN}
-    assert set(re.findall(r"MODE_\w+", report)) == set(map(constant, outside))
+    outside |= set() if kind == "tiebreaker" else {Mode.ROUND_LOST, Mode.ROUND_OPEN}
+    reached = {Mode(new) for _, new in transitions(report) if new != "off"}
+    assert reached == set(Mode) - outside
+
+
+class ObservedSite(PairSite):
+    """Records each node's change of mode at every input."""
+
+    def __init__(self, kind):
+        super().__init__(kind)
+        self.modes, self.transitions = dict.fromkeys(NODES, "paired"), set()
+
+    def _check_holders(self):
+        super()._check_holders()
+        running = self.running()
+        for node, old in self.modes.items():
+            self.modes[node] = new = self.mode(node) if node in running else "off"
+            self.transitions.add((old, new))
+
+    def boot(self, node):
+        self._check_holders()
+        super().boot(node)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_model_has_every_transition_of_the_node(reports, kind):
+    modelled, seen = transitions("".join(reports.values())), set()
+    blackout = (("shutdown", "n2"), ("shutdown", "n1"), ("boot", "n2"))
+    for sequence in (*sequences(1), blackout):
+        site = ObservedSite(kind)
+        play(site, sequence, settles=True)
+        assert site.transitions - modelled == set(), sequence
+        seen |= {new for _, new in site.transitions}
+
+    assert seen >= {"asking", "superseded", "no-vote", "only-voter", "settling"}
 
 
 def test_model_has_a_step_for_every_way():
@@ -59,6 +105,7 @@ def test_manual_shows_the_table():
         [
             mode.value,
             words[rule.may_renew_alone],
+            words[rule.may_restart],
             words[rule.may_lead],
             ", ".join(each.value for each in rule.ways),
             rule.exit.value,
@@ -87,7 +134,6 @@ MUTANTS = {
 def test_mutant_is_caught(tmp_path, name):
     kind, table, violation = MUTANTS[name]
 
-    first_line = verify(tmp_path, kind, table).splitlines()[0]
+    (line,) = re.findall("assertion violated.*", verify(tmp_path, kind, table))
 
-    assert "assertion violated" in first_line
-    assert violation in first_line
+    assert violation in line

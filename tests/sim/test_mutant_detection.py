@@ -11,12 +11,19 @@ from clusterd.sim.seeds import scenario_of
 
 SEEDS_MAX = 2000
 """As for `--mutants`. Most seeds are skipped, and the first catch ends the search."""
+FIRST_SEEDS = {
+    "renews-despite-tiebreaker": 7,
+    "thaws-too-late": 27,
+    "promotes-former-primary": 112,
+    "promotes-best-running-replica": 27,
+}
+"""Where the search begins. If it is slow, `--mutants --mutant NAME` finds the seed."""
 
 
 def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
     """Return the first run that violates one of `laws`; a mutant may violate more."""
     product = MUTANTS[name]
-    for seed in range(SEEDS_MAX):
+    for seed in range(FIRST_SEEDS.get(name, 0), SEEDS_MAX):
         scenario = scenario_of(3, product, seed)
         if product.needs is not None and not product.needs(scenario):
             continue
@@ -58,18 +65,18 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
                 ("drains-for-ever", "held-stop-ends"),
                 ("syncs-only-the-holder", "proxies-converge"),
                 ("trusts-stop-action", "at-most-one"),
-                ("thaws-too-late", "at-most-one"),
                 ("resumes-evicted-session", "at-most-one"),
-                ("promotes-former-primary", "outdated-stays-replica"),
-                ("promotes-best-running-replica", "keeps-commits"),
                 ("lists-no-waits", "waits-are-listed"),
                 ("needs-its-partner", "survivor-keeps-lease"),
                 ("waits-from-last-ack", "at-most-one"),
-                ("renews-despite-tiebreaker", "at-most-one"),
                 ("hides-its-isolation", "one-holder-on-contact"),
                 ("claims-to-have-stopped", "one-holder-on-contact"),
             )
         ),
+        ("renews-despite-tiebreaker", {"at-most-one"}),
+        ("thaws-too-late", {"at-most-one"}),
+        ("promotes-former-primary", {"outdated-stays-replica"}),
+        ("promotes-best-running-replica", {"keeps-commits"}),
         ("drains-old-writer", {"one-writer"}),
         *(
             pytest.param(each, {"comes-to-rest"}, marks=pytest.mark.long)

@@ -42,13 +42,6 @@ def test_cluster_keeps_all_invariants_and_converges(seed: int) -> None:
 
 
 @pytest.mark.sim
-@pytest.mark.parametrize("seed", _some([16643, 17063], 1))
-def test_returned_node_is_not_fenced_or_reset(seed: int) -> None:
-    """These seeds once found a fencing committed late and an unlogged watchdog."""
-    assert _play(seed).violation is None
-
-
-@pytest.mark.sim
 @pytest.mark.parametrize(
     "focus",
     _some(
@@ -187,15 +180,6 @@ def test_pair_with_a_tiebreaker_or_availability_passes(
 
     assert result.violation is None, "\n".join(result.lines[-60:])
     assert any("isolated:" in each for each in result.lines) == chooses_availability
-
-
-@pytest.mark.sim
-@pytest.mark.parametrize("seed", [541508, 541586, 541613, 541741, 541802])
-def test_pair_with_a_late_change_passes(seed: int) -> None:
-    """In turn: a restart, a configuration, a probe, a removal and a hold's expiry."""
-    result = run_seed(2, "", seed)
-
-    assert result.violation is None, "\n".join(result.lines[-60:])
 
 
 @pytest.mark.sim

@@ -14,7 +14,7 @@ from clusterd.model.format_changes import PAIR_FORMAT
 from clusterd.model.isolation import starts_all_without_quorum
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
-from clusterd.model.pair import Continuation, continuation, is_pair
+from clusterd.model.pair import Continuation, continuation, is_pair, pair_members
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import (
     Event,
@@ -107,7 +107,7 @@ def apply_events(
 def _after_takeover(state: ClusterState) -> ClusterState:
     """Suspend the vote of the one of two nodes that the other continues without."""
     configuration, is_new = state.configuration, state.log_format >= PAIR_FORMAT
-    full = [each for each in state.members if not each.is_remote and each.has_vote]
+    full = [each for each in pair_members(state.members) if each.has_vote]
     away = [each for each in full if each.state is not MemberState.ONLINE]
     if len(away) != 1 or len(full) != 2:
         return state

@@ -69,6 +69,16 @@ def test_standby_of_a_standby_node_is_a_no_op() -> None:
     assert change.summary == ("n2 is already in standby",)
 
 
+def test_lasting_standby_replaces_that_of_a_drain() -> None:
+    backend = _backend()
+    backend.commit(*_ask(backend, "standby", nodes=["n2"], until_reboot=True).commands)
+
+    backend.commit(*_ask(backend, "standby", nodes=["n2"]).commands)
+
+    assert [each.until_reboot for each in backend.state().status.holds] == [False]
+    assert _ask(backend, "standby", nodes=["n2"], until_reboot=True).commands == ()
+
+
 def test_online_does_not_clear_cluster_wide_holds() -> None:
     backend = _backend()
     backend.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))

@@ -34,8 +34,7 @@ def add_third_node(world, kind):
     ("setting", "third"),
     [
         *((each, None) for each in SETTINGS),
-        # No failover is promised there; it depends on whether the third node is heard.
-        *(e for e in product(KINDS, THIRD_NODES) if e != ("available", "pending")),
+        *product(KINDS, THIRD_NODES),
     ],
 )
 def test_failover_happens_exactly_if_it_was_predicted(setting, third):

@@ -25,6 +25,7 @@ from clusterd.state.command import Release as Released
 from clusterd.state.formats import FORMAT
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip
+from tests.unit.node.pairs import power_off
 from tests.unit.node.test_fencing import SWITCH
 
 TOKEN = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
@@ -301,7 +302,7 @@ def test_failed_fencing_commits_nothing() -> None:
 def test_node_that_starts_alone_does_not_fence() -> None:
     world = _two()
     for name in (N1, N2):
-        _lose(world, name)
+        power_off(world, name)
 
     world.cut = {N2}
     world.start(N1)

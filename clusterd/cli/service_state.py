@@ -32,7 +32,8 @@ def add_service_state(error: Fault) -> Fault:
         _command_output("journalctl", e, *errors) for e in (own, f"--unit={_UNIT}")
     )
     last_error = next(filter(None, map(str.strip, found)), "")
-    state = f'{state}: "{last_error}"' if last_error else state
+    if last_error and properties.get("Result") != "success":  # Not after a clean stop.
+        state = f'{state}: "{last_error}"'
     text = f"{error.text}; {state}"
     return dataclasses.replace(error, text=text, hint=f"systemctl start {_UNIT}")
 

@@ -110,6 +110,8 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     reason = f"heartbeat timeout after {age:.1f} s of silence"
     if age <= limit:
         reason = f"heartbeat timeout of {limit:.1f} s on a majority of the voters"
+    if context.membership.peers.get(member.name).is_exiting:
+        reason = "its daemon was stopped"
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
     )

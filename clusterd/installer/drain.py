@@ -8,12 +8,10 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.cli.main import run as run_clusterctl
 from clusterd.daemon.paths import Paths
 from clusterd.installer.service import DAEMON, systemctl
+from clusterd.model.drain import SERVICE_STOP, SHUTDOWN, STOPPING_MARKER
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.documents import StatusDocument
 from clusterd.views.drain import (
-    SERVICE_STOP,
-    SHUTDOWN,
-    STOPPING_MARKER,
     has_exclusive_resources,
     return_wait,
 )

@@ -127,3 +127,7 @@ Before, an exit looked like a crash."""
 CLUSTER_ID_FORMAT = 5
 """The cluster has a unique ID, under which the tie-breaker keeps its rounds. Before,
 clusters of the same name destroyed each other's rounds."""
+
+STALLED_PEER_FORMAT = 5
+"""A node of a pair treats a peer with which it cannot commit as lost. Before, it did
+not; if only one of the two did, that one would always win."""

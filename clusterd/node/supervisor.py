@@ -6,6 +6,7 @@ restart makes that true again. An operation from the cluster always takes preced
 """
 
 import math
+from collections import deque
 from collections.abc import Container
 from dataclasses import dataclass, field, replace
 
@@ -58,6 +59,8 @@ class _Resource:
     """The logged ID of the monitor that found it failed; empty while it is healthy."""
     reported: set[str] = field(default_factory=set)
     """The IDs under which the executor reports that failure."""
+    seen: deque[OperationResult] = field(default_factory=lambda: deque(maxlen=16))
+    """The executor repeats a result until it is recorded, also after a newer one."""
     monitors: tuple[Operation, ...] = ()
     step: str = ""
     """The ID of the local stop or start in progress."""
@@ -120,9 +123,14 @@ class LocalSupervisor:
             return False
         if resource is None or result.outcome in (Outcome.LOST, Outcome.CANCELLED):
             return True
+        if result in resource.seen:
+            return True
+        resource.seen.append(result)
         if not _is_from_monitor(result):
             if result.operation in ("start", "stop"):
                 resource.failed_monitor, resource.reported = "", set()
+        elif result.interval and all(e.operation_id != name for e in resource.monitors):
+            pass  # A monitor from before a reboot or the latest start.
         elif result.is_failure:
             resource.failed_monitor, self.is_idle = name, False
             resource.reported.add(name)

@@ -13,6 +13,7 @@ from clusterd.model.constraint import (
     Location,
     Order,
 )
+from clusterd.model.drain import SERVICE_STOP
 from clusterd.model.format_changes import ISOLATED_RESTART_FORMAT
 from clusterd.model.isolation import isolation_scope, started_without_quorum
 from clusterd.model.membership import MemberState
@@ -82,8 +83,9 @@ def isolated_state(
         scope_names(state.configuration),
         _without_exit_bans(state, node).status,
     )
+    holds = (e for e in old.holds if not (e.until_reboot and e.message == SERVICE_STOP))
     status = Status(
-        holds=tuple(e for e in old.holds if e.resource is None or e.resource in names),
+        holds=tuple(e for e in holds if e.resource is None or e.resource in names),
         attributes=old.attributes,
         fail_counts=tuple(
             e for e in old.fail_counts_on(node) if history_name(e.instance) in names

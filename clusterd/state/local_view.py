@@ -142,6 +142,8 @@ class TakeoverView:
     """Why the partner counts as lost although it is heard."""
     failed: tuple[ResourceName, ...] = ()
     """The resources that have failed on this node, which the log cannot record."""
+    is_early: bool = False
+    """It has yet to ask the tie-breaker or a fence device."""
 
     def accepts_confirmation(self, *, has_override: bool) -> bool:
         """Tell whether `confirm-off` lets the node continue."""
@@ -153,10 +155,9 @@ class TakeoverView:
         """The command that the node will accept."""
         name = self.partner
         if self.stall:
-            return (
-                "check the links and disks with `clusterctl cluster health`, or switch"
-                f" {name} off"
-            )
+            return "repair the link or disk that `clusterctl cluster health` names"
+        if self.is_early:
+            return f"wait 10 s: this node may then continue without {name} by itself"
         back, command = (
             f"start or reconnect {name}",
             f"clusterctl node confirm-off {name}",

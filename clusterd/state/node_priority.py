@@ -2,6 +2,7 @@
 
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
+from clusterd.model.pair import pair_members
 from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.held_resources import leased_resources
 from clusterd.state.replicated import Replicated
@@ -33,4 +34,4 @@ def preferred_survivor(state: Replicated) -> NodeName:
         leased = leased_resources(state, member.name)
         return priorities[member.name], len(leased), -member.raft_id
 
-    return max(state.full_members, key=weight).name
+    return max(pair_members(state.full_members) or state.full_members, key=weight).name

@@ -1,14 +1,11 @@
 """Decide from the status whether and when a node that is going down is drained."""
 
+from clusterd.model.drain import SERVICE_STOP, SHUTDOWN
 from clusterd.state.documents import NodeDocument, StatusDocument
-
-SHUTDOWN, SERVICE_STOP = "system shutdown", "service stop"
-"""The messages by which a daemon recognizes these standbys."""
-STOPPING_MARKER = "service-stopping"
-"""A file in the runtime directory, from the stop of the service to its next start."""
 
 CONTACT_WAIT, ADMISSION_WAIT, START_WAIT = 4.0, 20.0, 45.0
 """Seconds for a returning node to be heard, to be online, and to start its clones."""
+_SHORTEST_RESTART = 2.0
 
 
 def has_exclusive_resources(status: StatusDocument) -> bool:
@@ -22,6 +19,8 @@ def return_wait(status: StatusDocument) -> float:
     Otherwise it would stop resources that could move there a moment later.
     """
     nodes = [each for each in status["nodes"] if not each.get("remote")]
+    if any(_is_leaving(each, status) for each in nodes):
+        return 0.0  # It would move its resources here meanwhile, or end the quorum.
     has_quorum = status["quorum"]["has"]
     if has_quorum and status["activity"] == "recovering":
         since = status["now_wall"] - START_WAIT
@@ -32,8 +31,30 @@ def return_wait(status: StatusDocument) -> float:
         or any(each.get("reachable") and not _is_online(each) for each in nodes)
     ):
         return ADMISSION_WAIT
-    is_away = any(e["message"] in (SHUTDOWN, SERVICE_STOP) for e in status["holds"])
+    is_away = any(
+        each["message"] == SERVICE_STOP
+        or (each["message"] == SHUTDOWN and each["node"] != status["node"])
+        for each in status["holds"]
+    )
     return CONTACT_WAIT if is_away else 0.0
+
+
+def _is_leaving(node: NodeDocument, status: StatusDocument) -> bool:
+    """Tell whether a node is being drained now.
+
+    After a quick restart of the service, an older hold lasts for another second.
+    """
+    since = status["now_wall"] - _SHORTEST_RESTART
+    return (
+        _is_online(node)
+        and node.get("reachable", False)
+        and any(
+            each["message"] == SHUTDOWN
+            or (each["message"] == SERVICE_STOP and each["since_wall"] > since)
+            for each in status["holds"]
+            if each["node"] == node["name"]
+        )
+    )
 
 
 def _is_online(node: NodeDocument) -> bool:

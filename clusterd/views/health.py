@@ -38,7 +38,7 @@ from clusterd.views.certificates import (
 from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
-from clusterd.views.pair import takeover_obstacle
+from clusterd.views.pair import awaits_tiebreaker, takeover_obstacle
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 from clusterd.views.secrets import behind_problems, difference_problems
@@ -343,6 +343,9 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     if (obstacle := takeover_obstacle(state)) is not None:
         yield "warning", obstacle.cause, obstacle.hint
+    elif awaits_tiebreaker(state):
+        text = "nothing fails over until both nodes have tested the tie-breaker"
+        yield "warning", text, "clusterctl status"
     elif state.cluster and len(regular_voters(state.full_members)) < 2:
         text = "only one voter: if one node fails, the cluster loses quorum and stops"
         yield "warning", text, "clusterctl cluster token, then join a third node"

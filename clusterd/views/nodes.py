@@ -7,6 +7,7 @@ does not hide everything else.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.model.drain import SERVICE_STOP
 from clusterd.model.fencing import Fencing, FencingState
 from clusterd.model.membership import LEASE_ENDED, Member, MemberState, Proof
 from clusterd.model.names import NodeName
@@ -119,6 +120,8 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
         state.status, name
     ):
         planned = "it was put in standby for a reboot"
+        if any((e.node, e.message) == (name, SERVICE_STOP) for e in state.status.holds):
+            planned = "its service was stopped"
     return _NodeProblem(
         member=member,
         kind="node-down",

@@ -1,6 +1,7 @@
 """What `status` says about two nodes: takeover, tie-breaker and `on-doubt: start`."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
 from clusterd.model.fencing import FencingState
@@ -70,6 +71,15 @@ def failover_obstacle(state: Replicated) -> TakeoverObstacle | None:
     """Return `takeover_obstacle`, if a resource could otherwise fail over."""
     is_relevant = len(state.hosts) > 1 and state.configuration.resources
     return takeover_obstacle(state) if is_relevant else None
+
+
+def awaits_tiebreaker(state: Replicated) -> bool:
+    """Tell whether a failover depends on a tie-breaker that has no armed round."""
+    old, current = state.configuration, state.tiebreaker
+    if not old.properties.tiebreaker or (current is not None and current.is_armed):
+        return False
+    without = replace(old, properties=replace(old.properties, tiebreaker=None))
+    return takeover_obstacle(replace(state, configuration=without)) is not None
 
 
 def has_unused_tiebreaker(state: Replicated) -> bool:

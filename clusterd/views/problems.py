@@ -253,7 +253,8 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
             " reachable"
         )
         cause = _failed_links(local)
-        return problem("no-coordinator", "warning", "coordinator", text, cause)
+        hint = "clusterctl cluster health" if cause else ""
+        return problem("no-coordinator", "warning", "coordinator", text, cause, hint)
     unseen = sorted(set(local.voters) - set(seen))
     names = f" ({', '.join(seen)})" if seen else ""
     text = f"no quorum: this node sees {share} votes{names}"
@@ -279,7 +280,7 @@ def _no_quorum(local: LocalView) -> ProblemDocument:
 def _failed_links(local: LocalView) -> str:
     """Describe the failed connections to the nodes whose heartbeats do arrive."""
     return "; ".join(
-        f"the link to {each.peer} ({each.address}): {each.trouble or each.state}"
+        f"the link to {each.peer}: {each.trouble or f'{each.address} is {each.state}'}"
         for each in local.links
         if (each.trouble or each.state != "up") and local.reaches(each.peer)
     )

@@ -125,7 +125,7 @@ def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     assert host.run("systemctl", "start", "clusterd")[0] == 0
     wait_until("the unit's start", lambda: processes(host, "web"), timeout=TIMEOUT)
     history = ctl(host, "history")
-    assert "web stopped" in history
+    assert "stop web n1" in history
     assert "failed" not in history
 
 

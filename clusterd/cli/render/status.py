@@ -27,6 +27,7 @@ from clusterd.cli.render.inventory import (
     render_resources,
     state_span,
 )
+from clusterd.model.drain import SERVICE_STOP
 from clusterd.state.documents import (
     HoldDocument,
     NodeDocument,
@@ -264,6 +265,9 @@ def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     until = hold["until_wall"]
     if until is not None:
         words.append(f"(ends {format_clock(until, now, layout.calendar)})")
+    elif hold.get("until_reboot") and hold["message"] == SERVICE_STOP:
+        step = f"on {hold['node']}: systemctl start clusterd"
+        return _Note(Span("•"), " ".join(words), step)
     elif hold.get("until_reboot"):  # Absent from older daemons.
         words.append("(ends after the reboot)")
     return _Note(Span("•"), " ".join(words), hold["undo"])

@@ -10,9 +10,9 @@ from pathlib import Path
 
 from clusterd.daemon.engine.secret_keeper import KeeperEngine
 from clusterd.host.clock import wall_time
+from clusterd.model.drain import SERVICE_STOP, SHUTDOWN, STOPPING_MARKER
 from clusterd.model.status import HoldKind
 from clusterd.state.command import ClearHold
-from clusterd.views.drain import SERVICE_STOP, SHUTDOWN, STOPPING_MARKER
 
 MARKER = "drain-unit-active"
 """The unit creates this file in the runtime directory, and deletes it to drain."""

@@ -364,6 +364,8 @@ class Pair:
             fencings=self._takeover.fencings,
             stall=self._stall.cause if is_heard else "",
             failed=failed,
+            is_early=mode in (Mode.ROUND_OPEN, Mode.ASKING)
+            and not self._is_lost(partner, context),
         )
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
@@ -404,7 +406,7 @@ class Pair:
             isinstance(command, Release) or partner_of(context.state, self._name)
         ):
             # Never queued: it would reset the partner once the fault is repaired.
-            if isinstance(command, StartFencing):
+            if isinstance(command, StartFencing) and command.target != self._name:
                 self._stall.is_urgent = True
             reply = self._takeover.submit(command, context)
             outputs = self.take_over(context)

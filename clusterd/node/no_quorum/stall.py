@@ -8,6 +8,7 @@ for its safety, and the lease is still renewed by the heartbeats.
 from collections.abc import Iterator
 
 from clusterd.coordinator.membership import Context, is_reachable
+from clusterd.model.format_changes import STALLED_PEER_FORMAT
 from clusterd.model.membership import Member
 from clusterd.model.note import Level, Note
 from clusterd.state.node_priority import preferred_survivor
@@ -23,6 +24,7 @@ class StallWatch:
         self._blocked_since: float | None = None
         self._stalled_at: float | None = None
         self._has_hung_disk = False
+        self._peer_instance = ""
         self.cause = ""
         """Why the partner counts as lost; empty unless it does."""
         self.is_urgent = False
@@ -51,14 +53,24 @@ class StallWatch:
         membership, timing, now = context.membership, context.timing, context.now
         peer = membership.peers.get(partner.name)
         self._has_hung_disk = peer.write_time > timing.stall_timeout
+        # A new daemon counts from its start, and must not lose for that reason.
+        is_new, self._peer_instance = (
+            peer.newest[0] != self._peer_instance,
+            peer.newest[0],
+        )
         if (
-            (has_leader and not self._has_hung_disk)
+            is_new
+            or context.state.format < STALLED_PEER_FORMAT
+            or (has_leader and not self._has_hung_disk)
             or membership.write_time > timing.loss  # This node could not continue.
             or peer.heard_since > (self._blocked_since or now)
         ):
             self.reset()
             return
         self._blocked_since = since = self._blocked_since or now
+        holds = context.state.status.holds
+        if any(each.is_cluster_maintenance for each in holds) and not self.is_urgent:
+            return
         is_idle = membership.is_idle() and membership.confirming_idle(partner.name, now)
         timeouts = IDLE_TIMEOUTS if is_idle and not self.is_urgent else 1
         if self.cause or now - since <= timeouts * timing.stall_timeout:

@@ -193,10 +193,14 @@ class TwoNodeTakeover:
         """Request fencing of the partner unless that is already pending."""
         if self._state is None or self._state.fencing_of(partner) is not None:
             return
-        configuration = self._state.configuration
+        configuration, members = self._state.configuration, self._state.full_members
         if self._fencing.can_fence(partner, self._state):
             self._apply(_fencing_of(partner, replace(context, state=self._state)))
-        elif not self._has_warned and not starts_all_without_quorum(configuration):
+        elif not (
+            self._has_warned
+            or starts_all_without_quorum(configuration)
+            or any(e.name == partner and is_reachable(context, e) for e in members)
+        ):
             self._has_warned = True
             text = (
                 f"{partner} is lost and no device can fence it;"

@@ -1,12 +1,13 @@
 """An in-memory pair with the events of an ordinary year, and its operator."""
 
+from clusterd.model.drain import SHUTDOWN
 from clusterd.model.fencing import FenceAction
 from clusterd.model.membership import Proof
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import StopRequested
 from clusterd.state.command import Release, SetHold
 from clusterd.state.reply import Accepted
-from clusterd.views.drain import SHUTDOWN, return_wait
+from clusterd.views.drain import return_wait
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.pairs import KINDS, other, pair, power_off, problems, status
 

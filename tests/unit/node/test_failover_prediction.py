@@ -7,7 +7,7 @@ import pytest
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.policy.explain.hypothetical import apply_events
 from clusterd.state.command import SetVote
-from clusterd.views.pair import takeover_obstacle
+from clusterd.views.pair import awaits_tiebreaker, takeover_obstacle
 from tests.unit.node.harness import N1, N2, N3, WALL
 from tests.unit.node.pairs import KINDS, pair, power_off, problems, status
 
@@ -59,3 +59,14 @@ def test_failover_happens_exactly_if_it_was_predicted(setting, third):
     world.run(20.0)
 
     assert predictions == {bool(world.holders())}
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_untested_tiebreaker_promises_no_failover(shared):
+    world = pair(KINDS["tiebreaker"], shared=shared)
+    is_promised = not awaits_tiebreaker(world.state(N2))
+
+    power_off(world, N1)
+    world.run(20.0)
+
+    assert is_promised == bool(world.holders()) == shared

@@ -2,15 +2,18 @@
 
 import pytest
 
+from clusterd.model.drain import SERVICE_STOP, SHUTDOWN
 from clusterd.model.fencing import FenceAction
 from clusterd.model.membership import MemberState
+from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import RecoveryRequested, RemovalReported, TiebreakerAnswered
-from clusterd.state.command import Audit, IssueToken, StartFencing
+from clusterd.state.command import Audit, IssueToken, SetHold, StartFencing
 from clusterd.state.formats import FORMAT_4
 from clusterd.state.reply import Accepted, Refused
+from clusterd.views.drain import return_wait
 from tests.unit.node.harness import N1, N2, N3, WALL, three_with_vip
 from tests.unit.node.pair_site import PairSite
-from tests.unit.node.pairs import KINDS, other, power_off, problems, shut_down
+from tests.unit.node.pairs import KINDS, other, power_off, problems, shut_down, status
 
 EXCLUSIVE_KINDS = pytest.mark.parametrize("kind", ["bare", "tiebreaker", "fence"])
 CHECKED_KINDS = pytest.mark.parametrize("kind", ["tiebreaker", "fence"])
@@ -384,3 +387,27 @@ def test_drain_waits_for_the_returning_peer(kind):
 
     assert world.holders() == [N2]
     assert max(gaps) - min(gaps) < world.timing.heartbeat
+
+
+def drain(world, node, message):
+    hold = Hold(kind=HoldKind.STANDBY, node=node, until_reboot=True, message=message)
+    world.request(node, SetHold(hold=hold))
+
+
+def test_drain_does_not_wait_for_a_node_that_is_going_down_too():
+    world = PairSite("witness").world
+
+    drain(world, N1, SHUTDOWN)
+
+    assert return_wait(status(world, N2)) == 0.0
+
+
+def test_available_node_serves_if_its_stopped_service_starts_alone():
+    site = PairSite("available")
+    drain(site.world, N2, SERVICE_STOP)
+    shut_down(site.world, N2)
+    site.cut(N1)
+
+    site.boot(N2)
+
+    assert site.wait(site.world.holders)

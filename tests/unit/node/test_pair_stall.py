@@ -3,7 +3,10 @@
 import pytest
 
 from clusterd.model.fencing import FenceAction
-from clusterd.state.command import StartFencing
+from clusterd.model.format_changes import STALLED_PEER_FORMAT
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import SetHold, StartFencing
+from clusterd.state.node_priority import preferred_survivor
 from clusterd.state.reply import Accepted, Refused
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.pair_site import PairSite
@@ -80,6 +83,48 @@ def test_node_with_a_working_disk_continues(kind, hung):
 
     assert site.wait(lambda: len(site.world.machine(other(hung)).voters) == 1, 70.0)
     assert site.wait(lambda: site.world.holders() == [other(hung)])
+
+
+@pytest.mark.parametrize("kind", ["tiebreaker", "fence"])
+def test_holder_wins_although_it_was_reloaded_during_the_stall(kind):
+    site = monitored(kind)
+    world = site.world
+    world.passes_log = False
+    world.run(30.0)
+
+    world.kill(N1)
+    site.boot(N1)
+
+    assert site.wait(lambda: len(world.machine(N1).voters) == 1, 100.0)
+    assert starts(site).count("vip") == 1
+
+
+@pytest.mark.parametrize("is_finalized", [False, True])
+def test_stall_fences_nobody_in_maintenance_or_during_an_upgrade(is_finalized):
+    site = PairSite("fence", log_format=STALLED_PEER_FORMAT - 1 + is_finalized)
+    if is_finalized:
+        site.world.request(N1, SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
+    site.world.passes_log = False
+
+    site.world.run(110.0)
+
+    assert site.running() == [N1, N2]
+
+
+def test_monitor_from_before_a_reboot_causes_no_restart():
+    site = monitored("bare")
+    site.cut(N1)
+    site.partition()
+    site.boot(N1)
+    site.world.run(2.0)
+    site.repair()
+    assert site.wait(lambda: site.world.holders() == [N1])
+    site.world.run(0.5)
+
+    site.cut(N2)
+
+    site.world.run(40.0)
+    assert starts(site) == ["vip"] * 2
 
 
 def test_nobody_is_fenced_if_both_disks_hang():
@@ -178,12 +223,14 @@ def test_clean_exit_is_fenced_only_for_a_class_that_needs_it(release, is_fenced)
 
 @pytest.mark.parametrize("kind", ["tiebreaker", "fence"])
 def test_pair_stays_one_until_a_third_node_is_admitted(kind):
-    site = PairSite(kind)
+    stopped = "db: {agent: test:Echo, meta: {target-role: stopped}}, vip:"
+    site = PairSite(kind, KINDS[kind].replace("vip:", stopped, 1))
     world = site.world
     world.cut.add(N3)
     world.join(N3, through=N1)
     world.run(5.0)
     assert "no-failover" not in problems(world, N2)
+    assert preferred_survivor(world.state(N2)) == N1
 
     site.cut(N1)
     assert site.wait(lambda: world.holders() == [N2])

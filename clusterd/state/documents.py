@@ -221,6 +221,7 @@ class ProtectionDocument(TypedDict):
     `failed_stop` is present for class `stop`: if the stop fails without quorum, the
     host is `reset`, or the resource can run `twice`, or its errors are `ignored`.
     `needs_operator`: the loss of its node ends quorum, so nothing fails over.
+    `unfreezable` names the resources that keep its node from freezing any process.
     """
 
     resource: str
@@ -236,6 +237,7 @@ class ProtectionDocument(TypedDict):
     needs: NotRequired[str]
     failed_stop: NotRequired[Literal["reset", "twice", "ignored"]]
     needs_operator: NotRequired[bool]
+    unfreezable: NotRequired[str]
 
 
 class UsageDocument(TypedDict):

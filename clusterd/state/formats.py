@@ -83,7 +83,7 @@ def with_format(state: Replicated, number: int) -> Replicated:
         excludes_format_2=number >= FORMAT_3,
         excludes_format_3=number >= FORMAT_4,
         excludes_format_4=number >= FORMAT_5,
-        cluster_id=state.cluster_id
+        unique_id=state.unique_id
         or (_cluster_id(state) if number >= CLUSTER_ID_FORMAT else ""),
     )
 

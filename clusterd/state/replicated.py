@@ -119,8 +119,8 @@ class Replicated:
     """Set from format 5 on, to stop version 0.4.0."""
     resets_by_default: bool = False
     """The default of the property `self-reset`: the cluster began with format 5."""
-    cluster_id: str = ""
-    """Unique, and unchanged by a rename; a restored cluster has its own (format 5)."""
+    unique_id: str = ""
+    """The cluster ID; a rename keeps it, and a restore makes a new one (format 5)."""
 
     @property
     def awaits_confirmation(self) -> bool:

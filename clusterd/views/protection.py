@@ -179,10 +179,8 @@ class _View:
         """Point out a longer stop on the same node, and an optimistic `release:`."""
         release, found = protection.release, protection.evidence
         if release is Release.PROCESS and (names := self._unfreezable(member.name)):
-            document["mechanism"] = (
-                "its processes are killed if its node loses quorum, because"
-                f" {abbreviate(names)} cannot be frozen"
-            )
+            own = document["resource"]
+            document["unfreezable"] = own if own in names else abbreviate(names)
         if release is Release.STOP:
             longest, name = self._longest_stop(member)
             document["waits_for"] = name if longest > protection.stop_wait else ""

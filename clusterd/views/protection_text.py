@@ -55,6 +55,10 @@ def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, st
         )
         if each["waits_for"]:
             text += f", because of {each['waits_for']}"
+        if each.get("unfreezable") == each["resource"]:
+            text += "; it cannot be frozen"
+        elif "unfreezable" in each:
+            text += f"; they are killed, because {each['unfreezable']} cannot be frozen"
         text += _FAILED_STOP.get(each.get("failed_stop", ""), "")
         groups.setdefault((text, each["advice"]), {})[each["resource"]] = None
     for (text, advice), resources in groups.items():

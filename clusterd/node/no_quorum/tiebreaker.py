@@ -270,7 +270,7 @@ def _wanted_round(state: Replicated) -> TiebreakerRound | None:
         agent=str(AgentName.parse(properties.tiebreaker_agent or DEFAULT_AGENT)),
         location=properties.tiebreaker,
         voters=tuple(voters),
-        cluster_id=state.cluster_id,
+        cluster_id=state.unique_id,
     )
 
 

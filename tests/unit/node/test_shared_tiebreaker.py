@@ -21,7 +21,7 @@ def test_upgrade_moves_the_round_to_a_unique_id_without_interruption():
 
     assert keeps_lease(world, N1, 5.0)
     twin = old.with_member(replace(old.member(N1), since_wall=1.0))
-    twin_id = with_format(twin, CLUSTER_ID_FORMAT).cluster_id
+    twin_id = with_format(twin, CLUSTER_ID_FORMAT).unique_id
     assert world.state(N2).tiebreaker.cluster_id not in ("", twin_id)
     site.cut(N1)
     assert site.wait(world.holders)

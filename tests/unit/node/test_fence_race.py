@@ -17,9 +17,9 @@ DELAYED = UNDELAYED.replace("n1 n2", 'n1 n2, pcmk_delay_base: "n1:5s"')
 class Devices:
     """Power switches behind a network. An `off` takes effect 1 s after its arrival."""
 
-    def __init__(self, world, outages, patience):
-        """Cut each caller's path for its outage; agents retry for `patience`."""
-        self.world, self._patience = world, patience
+    def __init__(self, world, outages, retry_timeout):
+        """Cut each caller's path for its outage; agents retry for `retry_timeout`."""
+        self.world, self._retry_timeout = world, retry_timeout
         self._up_at = {name: world.now + each for name, each in outages.items()}
         self._sent, self._arrived = {}, []
         world.switch = lambda call: self._sent.update(
@@ -45,7 +45,7 @@ class Devices:
                 is_off = call.instruction.action is FenceAction.OFF
                 self._arrived.append((now + is_off, call))
                 del self._sent[call.node, call.run]
-            elif now > at + self._patience:
+            elif now > at + self._retry_timeout:
                 del self._sent[call.node, call.run]
                 self._answer(call, Answer(status=1, stderr="no route to host"))
         due = [call for at, call in self._arrived if at <= now]
@@ -62,10 +62,10 @@ def survivors(world):
     return [name for name, each in world.computers.items() if each.machine]
 
 
-def race(text, outages, patience=20.0):
+def race(text, outages, retry_timeout=20.0):
     world = pair(text)
     world.split = True
-    return Devices(world, dict(zip((N1, N2), outages, strict=True)), patience)
+    return Devices(world, dict(zip((N1, N2), outages, strict=True)), retry_timeout)
 
 
 @pytest.mark.parametrize("holder", [N1, N2])
@@ -78,10 +78,10 @@ def test_holder_wins_without_a_configured_delay(holder):
 
 
 @pytest.mark.parametrize("text", [UNDELAYED, DELAYED], ids=["default", "configured"])
-@pytest.mark.parametrize("patience", [0.0, 20.0])
+@pytest.mark.parametrize("retry_timeout", [0.0, 20.0])
 @pytest.mark.parametrize("outage", [9, 14, 26])
-def test_outage_of_the_devices_does_not_use_up_the_delay(text, patience, outage):
-    devices = race(text, (outage, outage), patience)
+def test_outage_of_the_devices_does_not_use_up_the_delay(text, retry_timeout, outage):
+    devices = race(text, (outage, outage), retry_timeout)
 
     devices.run(75.0)
 
@@ -90,7 +90,7 @@ def test_outage_of_the_devices_does_not_use_up_the_delay(text, patience, outage)
 
 @pytest.mark.parametrize("lag", [5, 10, 14, 15, 16, 20])
 def test_one_survives_if_the_devices_return_at_different_times(lag):
-    devices = race(DELAYED, (8 + lag, 8), patience=50.0)
+    devices = race(DELAYED, (8 + lag, 8), retry_timeout=50.0)
 
     devices.run(60.0)
 

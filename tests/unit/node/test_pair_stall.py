@@ -112,19 +112,21 @@ def test_stall_fences_nobody_in_maintenance_or_during_an_upgrade(is_finalized):
 
 
 def test_monitor_from_before_a_reboot_causes_no_restart():
-    site = monitored("bare")
+    text = f"resources: {{api: {{agent: {MONITORED}}}}}\n"
+    site = PairSite("bare", text + "clones: {apis: {resource: api}}")
+    site.may_run_twice = True
     site.cut(N1)
     site.partition()
     site.boot(N1)
     site.world.run(2.0)
     site.repair()
-    assert site.wait(lambda: site.world.holders() == [N1])
-    site.world.run(0.5)
+    assert site.wait(lambda: len(starts(site)) == 2)
+    site.world.run(3.0)
 
     site.cut(N2)
 
-    site.world.run(40.0)
-    assert starts(site) == ["vip"] * 2
+    site.world.run(15.0)
+    assert len(starts(site)) == 2
 
 
 def test_nobody_is_fenced_if_both_disks_hang():

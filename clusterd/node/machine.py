@@ -119,6 +119,7 @@ from clusterd.raft.follower import LEADER_MESSAGE_RULES
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.lease import lease_base
+from clusterd.safety.pair_mode import Mode
 from clusterd.state.command import (
     ChangeSessions,
     EndFencing,
@@ -328,11 +329,15 @@ class NodeMachine:
             broken_links=self._membership.broken_links(now),
             longest_gap=self._membership.longest_gap.value(now),
             longest_write=self._write_timer.longest.value(now),
-            pair_mode=self._pair.mode(context),
+            pair_mode=self.pair_mode(now),
             takeover=self._pair.view(context, self._restarts.failed),
             tiebreaker=self._pair.tiebreaker_reports(context),
             isolated=self._isolation.state,
         )
+
+    def pair_mode(self, now: float) -> Mode:
+        """Return this node's row of the table in `safety.pair_mode`."""
+        return self._pair.mode(replace(self._context(), now=now))
 
     def may_stop(self, now: float) -> bool:
         """Tell whether the daemon should exit now, after `StopRequested`."""

@@ -5,6 +5,7 @@ The functions are evaluated for all facts, so the model cannot differ from the c
 
 from dataclasses import fields
 from enum import Enum
+from pathlib import Path
 
 from clusterd.safety.pair_mode import (
     Exit,
@@ -16,6 +17,9 @@ from clusterd.safety.pair_mode import (
     mode_of,
     renews_alone,
 )
+
+TRANSITIONS = Path(__file__).with_name("transitions.txt")
+"""Each change of mode that SPIN reaches in the model."""
 
 
 def header(table):

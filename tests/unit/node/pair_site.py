@@ -27,9 +27,9 @@ class PairSite:
             world.run(5.0)
         self.is_partitioned = self.may_run_twice = False
         world.passes = lambda a, b, _: not self.is_partitioned or N3 in (a, b)
-        world.switch, world.watch = self._switch, self._check_holders
+        world.switch, world.watch = self._switch, self.check
 
-    def _check_holders(self):
+    def check(self):
         assert self.may_run_twice or len(self.world.holders()) <= 1
 
     def _switch(self, call):
@@ -41,7 +41,7 @@ class PairSite:
         return [each for each in NODES if self.world.computers[each].machine]
 
     def mode(self, node):
-        return self.world.machine(node).facts(self.world.now).pair_mode.value
+        return self.world.machine(node).pair_mode(self.world.now).value
 
     def wait(self, condition=lambda: False, seconds=SETTLE):
         """Let time pass until the condition holds, and tell whether it does."""

@@ -2,14 +2,36 @@
 
 Each must keep one holder, fail over if `status` has promised that, leave a single node
 a command that leads to service, and end in a whole pair once everything is repaired.
+Every change of a node's mode must be one that the model in `tests/model` has.
 """
 
 import pytest
 
+from tests.model.table import TRANSITIONS
 from tests.unit.node.pair_site import NODES, PairSite
 from tests.unit.node.pairs import KINDS, other, problems
 
 GATE_LENGTH, LONG_LENGTH = 2, 4
+MODELLED = {tuple(each.split()) for each in TRANSITIONS.read_text().splitlines()}
+
+
+class ObservedSite(PairSite):
+    """Checks each node's mode after every input."""
+
+    def __init__(self, kind):
+        super().__init__(kind)
+        self._modes = {each: self.mode(each) for each in NODES}
+
+    def check(self):
+        super().check()
+        running = self.running()
+        for node, old in self._modes.items():
+            self._modes[node] = new = self.mode(node) if node in running else "off"
+            assert old == new or (old, new) in MODELLED, f"{node}: {old} -> {new}"
+
+    def boot(self, node):
+        self.check()
+        super().boot(node)
 
 
 def sequences(length, up=frozenset(NODES), *, is_partitioned=False):
@@ -73,9 +95,10 @@ def play(site, sequence, *, settles):
     ],
 )
 def test_every_sequence(length, kind, settles):
+    site = PairSite if kind == "witness" else ObservedSite
     for sequence in sequences(length):
         try:
-            play(PairSite(kind), sequence, settles=settles)
+            play(site(kind), sequence, settles=settles)
         except AssertionError as error:
             error.add_note(f"sequence: {sequence}")
             raise

@@ -43,6 +43,11 @@ class Paths:
         return self.data / "addresses.json"
 
     @property
+    def removal(self) -> Path:
+        """The record that the other node of a pair has removed this one."""
+        return self.data / "removed-by"
+
+    @property
     def keys(self) -> Path:
         """Certificates and keys."""
         return self.data / "tls"

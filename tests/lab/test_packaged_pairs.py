@@ -323,3 +323,11 @@ class TestBare(PairWithOverride):
         pair.wait("the report", lambda: "node-removed" in pair.problems(holder))
         time.sleep(FIRST_CONTACT_WAIT + PAST_THE_LEASE)
         assert pair.holders() == [idle]
+
+        idle.power_off()
+        holder.power_off()
+        holder.power_on()
+
+        pair.wait("the record", lambda: "node-removed" in pair.problems(holder))
+        time.sleep(FIRST_CONTACT_WAIT + PAST_THE_LEASE)
+        assert pair.holders() == []

@@ -118,6 +118,33 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         _wait_online(first, 1)
 
 
+def test_node_removed_from_a_pair_remembers_it_without_its_partner():
+    def is_removed():
+        return "was removed from the cluster" in first.ctl("status").stdout
+
+    with machines("n1", "n2") as (first, second):
+        first.bootstrap()
+        assert second.join(first.token()).returncode == 0
+        _wait_online(second, 2)
+        first.stop(signal.SIGKILL)
+        second.wait(
+            "the recovery",
+            lambda: not second.ctl("cluster", "recover", "--yes").returncode,
+        )
+        first.start()
+        first.wait("the report", is_removed)
+        second.stop()
+        first.stop()
+
+        first.start()
+
+        assert is_removed()
+        first.stop()
+        (first.data / "removed-by").unlink()
+        first.start()
+        assert not is_removed()
+
+
 @pytest.mark.long
 def test_secrets_and_destroy_work_before_format_2():
     with machines("n1", "n2") as (first, second):

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 
+from clusterd.daemon.engine import removal_record
 from clusterd.daemon.engine.agent_metadata import MetadataCache
 from clusterd.daemon.engine.base import BaseEngine, guard_arguments
 from clusterd.daemon.engine.codec import WireCodec
@@ -28,7 +29,7 @@ from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
-from clusterd.model.note import Note
+from clusterd.model.note import Level, Note
 from clusterd.net.addresses import links_of
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.peer_network import PeerNetwork
@@ -52,6 +53,7 @@ from clusterd.node.remote.messages import ToVoter
 from clusterd.raft.message import Message
 from clusterd.safety.timing import STOP_WAIT, parse_timing
 from clusterd.state.enrolment import is_restricted_witness
+from clusterd.state.pair import partner_of
 from clusterd.state.reply import Accepted, Reply
 
 _STOP_POLL = 0.02
@@ -152,6 +154,9 @@ class Engine(BaseEngine[NodeMachine]):
             await self.planner.start()
         await self.network.start()
         self.runtime.start()
+        partner = partner_of(self.state(), self.identity.name)
+        if partner and removal_record.is_recorded(self._paths.removal, partner):
+            self._on_removed(partner.name)
         self.files.start()
         self.secrets.start()
         self.proxies.start()
@@ -264,6 +269,17 @@ class Engine(BaseEngine[NodeMachine]):
             return read_secret(self._paths.secrets, name)
         except SecretUnavailableError:
             return None
+
+    def _on_removed(self, reporter: NodeName) -> None:
+        super()._on_removed(reporter)
+        partner = partner_of(self.state(), self.identity.name)
+        if partner is None or partner.name != reporter or self.is_leaving:
+            return
+        try:
+            removal_record.record(self._paths.removal, partner)
+        except OSError as error:
+            text = f"cannot store the report of this node's removal: {error}"
+            self._log(Note(name="removed", level=Level.ERROR, text=text))
 
     def _recorded_removal(self) -> str:
         own = self._standing(self.identity.name, self.identity.raft_id)

@@ -48,6 +48,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.views.failover import failover_conditions
 from clusterd.views.lease_end import without_resources
+from clusterd.views.pair import without_untested_tiebreaker
 from clusterd.wire.codec import from_data
 
 
@@ -162,6 +163,7 @@ def scenario_from(
     `at` overrides the time.
     """
     replicated = _as_in_status(from_data(Replicated, data), status)
+    replicated = without_untested_tiebreaker(replicated)
     state = replicated.view(
         has_quorum=status["quorum"]["has"],
         now_wall=status["now_wall"] if at is None else at,

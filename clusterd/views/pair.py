@@ -73,13 +73,19 @@ def failover_obstacle(state: Replicated) -> TakeoverObstacle | None:
     return takeover_obstacle(state) if is_relevant else None
 
 
-def awaits_tiebreaker(state: Replicated) -> bool:
-    """Tell whether a failover depends on a tie-breaker that has no armed round."""
+def without_untested_tiebreaker(state: Replicated) -> Replicated:
+    """Return the state to predict from: a tie-breaker counts only once it is armed."""
     old, current = state.configuration, state.tiebreaker
     if not old.properties.tiebreaker or (current is not None and current.is_armed):
-        return False
+        return state
     without = replace(old, properties=replace(old.properties, tiebreaker=None))
-    return takeover_obstacle(replace(state, configuration=without)) is not None
+    return replace(state, configuration=without)
+
+
+def awaits_tiebreaker(state: Replicated) -> bool:
+    """Tell whether a failover depends on a tie-breaker that has no armed round."""
+    without = without_untested_tiebreaker(state)
+    return without is not state and takeover_obstacle(without) is not None
 
 
 def has_unused_tiebreaker(state: Replicated) -> bool:

@@ -45,7 +45,11 @@ from clusterd.views.load_balancers import (
     drain_documents,
     has_pool_outage,
 )
-from clusterd.views.pair import takeover_waits, two_holders_note
+from clusterd.views.pair import (
+    takeover_waits,
+    two_holders_note,
+    without_untested_tiebreaker,
+)
 from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.provider_token import provider_token_problems
@@ -83,7 +87,9 @@ def _status_document(
     resources = _resources(present)
     counts = Counter(_instance_nodes(resources))
     failed = failures(replicated, now_wall)
-    protection = protection_documents(present, local.timing)
+    protection = protection_documents(
+        without_untested_tiebreaker(present), local.timing
+    )
     found = problems(replicated, local, resources, failed, protection, now_wall)
     if not local.removal:
         found += certificate_problems(

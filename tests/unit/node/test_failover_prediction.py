@@ -4,10 +4,13 @@ from itertools import product
 
 import pytest
 
+from clusterd.analysis.scenario import scenario_from
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.policy.explain.hypothetical import apply_events
 from clusterd.state.command import SetVote
+from clusterd.state.replicated import Replicated
 from clusterd.views.pair import awaits_tiebreaker, takeover_obstacle
+from clusterd.wire.codec import to_data
 from tests.unit.node.harness import N1, N2, N3, WALL
 from tests.unit.node.pairs import KINDS, pair, power_off, problems, status
 
@@ -64,9 +67,16 @@ def test_failover_happens_exactly_if_it_was_predicted(setting, third):
 @pytest.mark.parametrize("shared", [False, True])
 def test_untested_tiebreaker_promises_no_failover(shared):
     world = pair(KINDS["tiebreaker"], shared=shared)
-    is_promised = not awaits_tiebreaker(world.state(N2))
+    state, shown = world.state(N2), status(world, N2)
+    failure = [NodeEvent(node=N1, change=NodeChange.FAIL)]
+    scenario = scenario_from(shown, to_data(state, Replicated))
+    predictions = {
+        not awaits_tiebreaker(state),
+        "needs_operator" not in shown["protection"][0],
+        scenario.run_scheduler(failure).state.has_quorum,
+    }
 
     power_off(world, N1)
     world.run(20.0)
 
-    assert is_promised == bool(world.holders()) == shared
+    assert predictions == {bool(world.holders())} == {shared}

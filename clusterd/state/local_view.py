@@ -144,6 +144,8 @@ class TakeoverView:
     """The resources that have failed on this node, which the log cannot record."""
     is_early: bool = False
     """It has yet to ask the tie-breaker or a fence device."""
+    is_partner_on: bool = False
+    """The partner sends heartbeats, which are dropped because the two logs differ."""
 
     def accepts_confirmation(self, *, has_override: bool) -> bool:
         """Tell whether `confirm-off` lets the node continue."""
@@ -156,6 +158,8 @@ class TakeoverView:
         name = self.partner
         if self.stall:
             return "repair the link or disk that `clusterctl cluster health` names"
+        if self.is_partner_on:
+            return f"{name} is running; run `clusterctl status` there"
         if self.is_early:
             return f"wait 10 s: this node may then continue without {name} by itself"
         back, command = (

@@ -366,6 +366,7 @@ class Pair:
             failed=failed,
             is_early=mode in (Mode.ROUND_OPEN, Mode.ASKING)
             and not self._is_lost(partner, context),
+            is_partner_on=self._overrides.is_heard(context),
         )
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
@@ -398,7 +399,7 @@ class Pair:
         view = self.view(context)
         outputs: Iterable[PairOutput]
         reply: Reply
-        if isinstance(command, Release) and view and view.stall:
+        if isinstance(command, Release) and view and (view.stall or view.is_partner_on):
             outputs, reply = (), not_safe(f"{view.partner} is not off", view.hint)
         elif isinstance(command, Release) and view and Way.FENCING not in view.ways:
             outputs, reply = self._confirm(command, view, context)

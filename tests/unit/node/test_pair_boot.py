@@ -143,6 +143,18 @@ def test_power_cut_before_the_repaired_node_has_received_the_log(kind, both_boot
     assert kept in world.state(N2).history
 
 
+def test_superseded_node_that_hears_its_peer_offers_no_override():
+    site = after_blackout("bare")
+    serve_alone(site, N2)
+    site.world.passes = lambda sender, *_: sender == N2
+    site.boot(N1)
+    site.wait()
+
+    assert site.mode(N1) == "superseded"
+    assert site.hint(N1).startswith("n2 is running")
+    assert site.confirm(N1, override=True).text == "n2 is not off"
+
+
 def test_wrong_override_is_a_split_brain_until_one_node_reboots():
     site = PairSite("bare")
     site.shutdown(N2)

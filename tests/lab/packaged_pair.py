@@ -40,6 +40,7 @@ class PackagedPair:
         self.site, self.rack = site, site.rack
         self.nodes = site.rack.hosts[:2]
         self.can_fence = True
+        self._document = {}
         self.power = power_switch.FenceServer(self.rack.shared / "power", self._switch)
 
     def _switch(self, feed: str, action: str, node: str) -> int:
@@ -52,8 +53,15 @@ class PackagedPair:
         for witness in self.rack.hosts[2:]:
             token = json.loads(self.site.ctl("cluster token --witness -o json"))
             self.site.ctl(f"cluster join {token['token']}", node=witness.name)
-        text = yaml.safe_dump({"load-balancers": {"web": _BALANCER}, **document})
-        self.site.ctl(f"config apply {INPUT} --yes --wait", text)
+        self._document = {"load-balancers": {"web": _BALANCER}, **document}
+        self.apply()
+
+    def apply(self, additions: dict | None = None) -> None:
+        """Apply the first configuration, with further entries in its sections."""
+        document = dict(self._document)
+        for section, entries in (additions or {}).items():
+            document[section] = document.get(section, {}) | entries
+        self.site.ctl(f"config apply {INPUT} --yes --wait", yaml.safe_dump(document))
 
     def holders(self) -> list[Host]:
         """Return the nodes whose kernel has the address."""

@@ -23,6 +23,13 @@ pytestmark = [
 
 PAST_THE_LEASE = 8.0
 NO_FENCING = {"cluster": {"properties": {"fencing": False}}}
+ROLE_FILE = "/run/role"
+DATABASE = {
+    "resources": {"db": {"agent": "clusterd:Stateful", "params": {"state": ROLE_FILE}}},
+    "clones": {
+        "dbs": {"resource": "db", "promotable": True, "meta": {"on-doubt": "stop"}}
+    },
+}
 
 
 @pytest.fixture(scope="module")
@@ -75,6 +82,24 @@ class AnyPair:
             holder.run("systemctl", "start", "clusterd")
             idle.run("systemctl", "restart", "clusterd")
             assert pair.restore() == (holder, idle)
+
+    def test_stop_of_the_service_hands_over_the_promoted_role(self, pair):
+        def roles():
+            show = f"cat {ROLE_FILE} || echo stopped"
+            return {e.name: e.run("sh", "-c", show).strip() for e in pair.nodes}
+
+        pair.restore()
+        pair.apply(DATABASE)
+        pair.wait("a primary", lambda: "promoted" in roles().values())
+        primary, replica = sorted(pair.nodes, key=lambda each: roles()[each.name])
+        with pair.lossless("stop of the primary's service"):
+            primary.run("systemctl", "stop", "clusterd")
+            assert roles() == {primary.name: "stopped", replica.name: "promoted"}
+            time.sleep(PAST_THE_LEASE)
+            primary.run("systemctl", "start", "clusterd")
+            pair.restore()
+        assert roles() == {primary.name: "unpromoted", replica.name: "promoted"}
+        pair.apply()
 
     def test_power_cut_of_the_idle_node_loses_no_request(self, pair):
         holder, idle = pair.restore()

@@ -28,6 +28,11 @@ from tests.lab.observed_service import (
 
 pytestmark = pytest.mark.lab
 
+CLOSED_PORT = """\
+table inet closed {
+    chain input { type filter hook input priority 0; tcp dport 7447 drop; }
+}
+"""
 KEEPALIVED = f"""\
 vrrp_instance web {{
     state BACKUP
@@ -111,6 +116,25 @@ def test_node_without_a_vote_serves_after_an_override_and_its_peer_rejoins(pair)
     pair.boot(holder)
     pair.await_all_votes()
     pair.assert_uninterrupted(returned)
+
+
+def test_closed_port_on_the_idle_node_does_not_block_a_restart(pair: Service) -> None:
+    holder, idle = pair.configure(GROUP)
+    idle.run(["nft", CLOSED_PORT])
+    try:
+        pair.wait("the election", lambda: "no-coordinator" in pair.problems(holder))
+
+        holder.send_signal(signal.SIGKILL, "service.py app")
+
+        pair.wait("the stall", lambda: "no-quorum" in pair.problems(holder))
+        pair.await_service()
+        assert "sends heartbeats" in json.dumps(pair.cluster.status_of(holder))
+    finally:
+        idle.run(["nft", "delete table inet closed"])
+    repaired = boot_now()
+    pair.await_all_votes()
+    pair.assert_uninterrupted(repaired)
+    assert pair.holders.now == (holder.name,)
 
 
 def test_tiebreaker_on_a_share_fails_over_after_a_power_cut(pair: Service) -> None:

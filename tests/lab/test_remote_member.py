@@ -158,18 +158,45 @@ def _never_two_holders(site):
 
 
 @pytest.mark.long
-def test_it_listens_on_no_port_and_survives_reload_and_restart(site):
+def test_it_listens_on_no_port_and_survives_a_reload(site):
     remote, before = site.remote, (site.member()["session"], site.remote.worker())
     assert remote.run(["ss", "-Hltu"]).stdout == ""
+    daemon = remote.systemctl("show", "-P", "MainPID", "clusterd")
 
-    for verb in ("reload", "restart"):
-        daemon = remote.systemctl("show", "-P", "MainPID", "clusterd")
-        remote.systemctl(verb, "clusterd")
-        remote.system.wait_until(f"! kill -0 {daemon}")
-        site.cluster.ctl(remote, "wait")
+    remote.systemctl("reload", "clusterd")
 
+    remote.system.wait_until(f"! kill -0 {daemon}")
+    site.cluster.ctl(remote, "wait")
     assert (site.member()["session"], remote.worker()) == before
     assert site.holders.now == ("r1",)
+
+
+@pytest.mark.long
+def test_restart_of_its_service_keeps_its_clone_instance(site):
+    cluster, remote, voter = site.cluster, site.remote, site.cluster.lab.nodes[0]
+    cluster.ctl(voter, "resource", "stop", "vip", "--yes", "--wait")
+    before = (site.member()["session"], remote.worker())
+
+    remote.systemctl("restart", "clusterd")
+
+    cluster.ctl(remote, "wait")
+    assert (site.member()["session"], remote.worker()) == before
+    cluster.ctl(voter, "resource", "start", "vip", "--yes", "--wait")
+    site.wait_until_remote_runs_all()
+
+
+@pytest.mark.long
+def test_stop_of_its_service_drains_it_until_the_next_start(site):
+    remote = site.remote
+
+    remote.systemctl("stop", "clusterd")
+
+    assert site.is_address_on_a_voter()
+    assert remote.worker() == 0
+    remote.systemctl("start", "clusterd")
+    site.wait_until_remote_runs_all()
+    assert remote.worker() != 0
+    assert site.cluster.status()["holds"] == []
 
 
 def test_cut_off_it_releases_the_address_and_restarts_a_killed_instance(site):

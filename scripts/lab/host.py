@@ -185,8 +185,14 @@ class Host(Machine):
         self._on_switch("del", self.port)
         if self.second_address:
             self._on_switch("del", self._second_port)
-        # While it is open, no new namespace can get the same inode number.
-        with Path(f"/proc/{self.pid}/ns/pid").open("rb") as namespace:
+        try:
+            # While it is open, no new namespace can get the same inode number.
+            namespace = Path(f"/proc/{self.pid}/ns/pid").open("rb")  # noqa: SIM115  # Closed below.
+        except FileNotFoundError:  # The host has shut itself down.
+            self.pid = None
+            self.kill()
+            return
+        with namespace:
             self.kill()
             # The kernel kills the other processes only when PID 1 exits.
             wait_until(

@@ -97,8 +97,8 @@ class AnyPair:
             assert roles() == {primary.name: "stopped", replica.name: "promoted"}
             time.sleep(PAST_THE_LEASE)
             primary.run("systemctl", "start", "clusterd")
-            pair.restore()
-        assert roles() == {primary.name: "unpromoted", replica.name: "promoted"}
+            pair.wait("the replica", lambda: roles()[primary.name] == "unpromoted")
+        assert roles()[replica.name] == "promoted"
         pair.apply()
 
     def test_power_cut_of_the_idle_node_loses_no_request(self, pair):

@@ -54,7 +54,8 @@ def shell(host, script):
 
 def deploy(holder, first, second):
     holder.run(WITHOUT_WATCHDOG)
-    shell(first, "clusterctl cluster init --cluster=reset --timing=slow")
+    options = f"--cluster=reset --timing=slow --address={first.address}"
+    shell(first, f"clusterctl cluster init {options}")
     for each in (first, second, holder):
         shell(each, f"echo {shlex.quote(FILES[AGENT])} | install -D /dev/stdin {AGENT}")
         shell(each, f"systemd-run /usr/bin/python3 -c {shlex.quote(SENDER)}")

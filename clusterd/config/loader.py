@@ -25,6 +25,7 @@ from clusterd.config.schema_constraints import FENCING_LEVEL
 from clusterd.config.schema_properties import PROPERTIES
 from clusterd.config.schema_resources import OPERATION_DEFAULTS
 from clusterd.config.schema_rules import NODE_RULE, OPERATION_RULE, PROPERTY_RULE
+from clusterd.config.shell_operators import check_shell_operators
 from clusterd.config.symbols import SECTIONS, SymbolTable
 from clusterd.config.text_checks import check_utilization
 from clusterd.config.vip_addresses import check_vip_addresses
@@ -102,6 +103,7 @@ def load(
     check_pair_settings(configuration, report)
     check_utilization(configuration, report)
     check_vip_addresses(configuration, report)
+    check_shell_operators(configuration, report)
     if metadata is not None:
         check_agents(configuration, metadata, installed, unusable, report)
     return Loaded(

@@ -1,0 +1,43 @@
+"""A command with a shell operator is not silently cut short."""
+
+import json
+
+import pytest
+
+from clusterd.config.loader import load
+
+
+def configuration(command, agent="Check", name="command"):
+    resource = {"agent": f"clusterd:{agent}", "params": {name: command}}
+    return f"resources:\n  a: {json.dumps(resource)}\n"
+
+
+@pytest.mark.parametrize(
+    "rest", ["&& b", "|| b", "| b", "> f", ">> f", ">/dev/null", "2>&1", "< f", "&"]
+)
+@pytest.mark.parametrize(
+    "place", [("Check", "command"), ("Script", "stop_command"), ("Process", "command")]
+)
+def test_unquoted_operator_is_refused(rest, place):
+    loaded = load(configuration(f"a {rest}", *place), file="f", metadata=None)
+
+    (error,) = loaded.diagnostics
+    assert loaded.configuration is None
+    assert "sh -c" in error.hint
+
+
+@pytest.mark.parametrize(
+    "command",
+    ["sh -c 'a && b'", 'a "|" b', r"test a \> b", "pgrep a|b", "curl h/?a&b", "a >=5"],
+)
+def test_quoted_operator_and_part_of_an_argument_are_accepted(command):
+    assert load(configuration(command), file="f", metadata=None).diagnostics == ()
+
+
+def test_command_that_the_cluster_already_has_is_only_a_warning():
+    text = configuration("a && b")
+
+    loaded = load(text, file="f", metadata=None, stored=text)
+
+    assert loaded.configuration is not None
+    assert "`&&`" in loaded.diagnostics[0].message

@@ -7,6 +7,7 @@ daemon that the command launches may keep running.
 # ruff: noqa: PTH103, PTH123
 # pathlib would cost every monitor 9 ms.
 import os
+import pwd
 import select
 import signal
 import subprocess
@@ -52,12 +53,14 @@ class UserCommands:
         self._is_detached = is_detached
         self._record = call.file("command")
 
-    def run(self, argv: Sequence[str], timeout: float, *, reserve: float) -> str:
+    def run(
+        self, argv: Sequence[str], timeout: float, *, reserve: float, kills: bool = True
+    ) -> str:
         """Run a command; return its exit status and output, or nothing if it exits 0.
 
         It gets `timeout` seconds (0: no limit of its own), but is killed `reserve`
         seconds before the operation times out. Raises an `AgentFault` if it cannot be
-        run or times out.
+        run or times out. Unless it `kills`, a command that times out is left running.
         """
         self.kill_abandoned()
         available = self._call.remaining(reserve=min(reserve, self._call.timeout / 2))
@@ -66,7 +69,10 @@ class UserCommands:
             assert process.stdout is not None
             write_file(self._record, f"{process.pid} {started_at(process.pid)}")
             output = _wait(process.pid, process.stdout.fileno(), seconds)
-            if output is None:
+            if output is None and not kills:
+                _discard_later_output(process.stdout.fileno())
+                process.returncode, output = 0, b""  # Popen then does not wait.
+            elif output is None:
                 os.killpg(process.pid, signal.SIGKILL)
                 _abandon_if_unkillable(process)
         remove(self._record)
@@ -104,7 +110,8 @@ class UserCommands:
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
-                env=self._environment,
+                env=_account_environment(account[1] if account else os.getuid())
+                | self._environment,
                 cwd="/",
                 umask=0o022,
                 start_new_session=True,
@@ -115,6 +122,15 @@ class UserCommands:
             raise Failed(f"cannot execute `{argv[0]}`: {error.strerror}") from None
         except subprocess.SubprocessError:
             raise Failed(f"cannot switch the user or group for `{argv[0]}`") from None
+
+
+def _account_environment(uid: int) -> dict[str, str]:
+    """Return the variables by which programs find the user's own settings."""
+    try:
+        entry = pwd.getpwuid(uid)
+    except KeyError:
+        return {}
+    return {"HOME": entry.pw_dir, "USER": entry.pw_name, "LOGNAME": entry.pw_name}
 
 
 def _wait(pid: int, pipe: int, seconds: float) -> bytes | None:

@@ -1,6 +1,7 @@
 """The Script agent."""
 
 import os
+import pwd
 import signal
 import subprocess
 from pathlib import Path
@@ -69,6 +70,34 @@ def test_ignored_errors_are_reported_but_fail_nothing(tmp_path: Path) -> None:
         (0, "ignored: stop_command: `sleep` was killed after 0.3 s"),
         (7, ""),
     ]
+
+
+def test_slow_command_keeps_running_through_later_actions(tmp_path: Path) -> None:
+    wait = "for _ in $(seq 600); do test -e $LOG.gate && break; sleep 0.1; done"
+    resource = script(
+        tmp_path,
+        stop_command=f"sh -c '{wait}; echo output; echo stop >>$LOG'",
+        timeout="300ms",
+        ignore_errors="true",
+        keep_running="true",
+    )
+
+    outcomes = [resource.run(each) for each in ("start", "stop", "start")]
+    assert "stop" not in (tmp_path / "log").read_text()
+    (tmp_path / "log.gate").touch()
+
+    assert [(each.code, each.reason) for each in outcomes] == [(0, "")] * 3
+    wait_until("its end", lambda: "stop" in (tmp_path / "log").read_text())
+
+
+def test_command_gets_the_home_and_name_of_its_user(tmp_path: Path) -> None:
+    user = pwd.getpwuid(os.getuid())
+    command = "sh -c 'echo $HOME $USER $LOGNAME >$LOG'"
+
+    script(tmp_path, start_command=command).run("start")
+
+    words = (tmp_path / "log").read_text().split()
+    assert words == [user.pw_dir, user.pw_name, user.pw_name]
 
 
 def test_stop_kills_the_command_of_an_interrupted_start(tmp_path: Path) -> None:

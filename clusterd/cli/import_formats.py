@@ -1,8 +1,9 @@
 """Recognize the format of the files given to `config import`, and convert them."""
 
 import os
+import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.cli.cib_files import read_cib_file
 from clusterd.cli.crmsh import import_crm_text
@@ -23,6 +24,15 @@ from clusterd.model.names import is_valid_name
 _UNKNOWN_FORMAT = (
     "is neither a CIB, the output of `crm configure show`, nor a keepalived.conf with a"
     " `vrrp_instance` or `virtual_server`"
+)
+_PROXY_CONFIGURATION = re.compile(
+    rb"^[ \t]*(?:(?:frontend|backend|listen) +[\w.:-]+[^;\n]*$"
+    rb"|(?:http|stream|server|events|upstream +\S+)[ \t]*\{)",
+    re.MULTILINE,
+)
+_STAYS = (
+    "this configures HAProxy or nginx. It needs no import and stays as it is; see"
+    " docs/howto/import-keepalived.md#haproxy-and-nginx"
 )
 
 
@@ -45,7 +55,7 @@ class Converted:
 
 
 def convert_files(
-    arguments: Sequence[str], session: Session, *, is_offline: bool
+    arguments: Sequence[str], session: Session, master: str, *, is_offline: bool
 ) -> Converted:
     """Convert each [NODE=]FILE. Raises CommandLineError or UnreadableInputError."""
     if sum(each == "-" or each.endswith("=-") for each in arguments) > 1:
@@ -53,9 +63,13 @@ def convert_files(
     files = [_read(each) for each in arguments]
     others = [each for each in files if not is_keepalived(each.data)]
     if not others:
-        return _convert_keepalived(
-            files, find_surroundings(session, is_offline=is_offline)
-        )
+        around = find_surroundings(session, is_offline=is_offline)
+        return _convert_keepalived(files, replace(around, master=master))
+    for each in others:
+        if _PROXY_CONFIGURATION.search(each.data) and b"<" not in each.data[:100]:
+            raise UnreadableInputError(f"{each.name}: error: {_STAYS}")
+    if master:
+        raise CommandLineError("--master is only for a keepalived.conf")
     if len(files) > 1 or files[0].node:
         raise CommandLineError(
             f"{others[0].name} is not a keepalived.conf; only those can be given for"

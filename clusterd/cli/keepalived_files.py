@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, cast
 
 from clusterd.api.client import ApiError, NoDaemonError
 from clusterd.api.protocol import TIMEOUT
-from clusterd.cli.session import Session
+from clusterd.cli.session import Session, now_wall
 from clusterd.config.keepalived.hosts import Surroundings
 from clusterd.config.keepalived.source import CHARACTERS_MAX
 from clusterd.net.addresses import hosts_of
@@ -25,7 +25,7 @@ _PATTERNS_MAX = 100
 
 
 def find_includes(pattern: str, includer: str) -> list[tuple[str, bytes]]:
-    """Return the readable files that an `include` names, with their contents.
+    """Return the readable files that an `include` or script names, with contents.
 
     In a copy of another host's directory, `/etc/keepalived` means that copy.
     """
@@ -74,7 +74,9 @@ def _read(path: Path) -> bytes | None:
 def find_surroundings(session: Session, *, is_offline: bool) -> Surroundings:
     """Ask the cluster for its members, if there is one."""
     hostname = socket.gethostname().partition(".")[0]
-    alone = Surroundings(local_name=hostname, local_addresses=_local_addresses())
+    alone = Surroundings(
+        local_name=hostname, local_addresses=_local_addresses(), now_wall=now_wall()
+    )
     if is_offline:
         return alone
     try:

@@ -14,7 +14,7 @@ class Disposition(Enum):
     REVIEW = "review"
     """Imported, but the operator must act or expect different behaviour."""
     REFUSED = "refused"
-    """Written to the result, which `config apply` refuses until it is replaced."""
+    """The result is unsafe or loses a service, until the operator corrects that."""
 
 
 class Place(NamedTuple):
@@ -68,16 +68,20 @@ class ImportReport:
         self._add(Disposition.REVIEW, line, text)
 
     def refused(self, line: int | Place, text: str) -> None:
-        """Note that something cannot be used safely, and must be replaced."""
+        """Note that something is unsafe or loses a service, and must be corrected."""
         self._add(Disposition.REFUSED, line, text)
 
     def left_behind(self, line: int | Place, text: str) -> None:
         """Note that something was not imported, or has no effect in clusterd."""
         self._add(Disposition.LEFT, line, text, is_loss=True)
 
+    def omitted(self, line: int | Place, text: str) -> None:
+        """Note that something was not imported, and that nobody will miss it."""
+        self._add(Disposition.LEFT, line, text)
+
     def ignored(self, line: int | Place, text: str) -> None:
         """Note that something was not imported and has no effect in Pacemaker."""
-        self._add(Disposition.LEFT, line, f"{text} (no effect in Pacemaker either)")
+        self.omitted(line, f"{text} (no effect in Pacemaker either)")
 
     def _add(
         self,

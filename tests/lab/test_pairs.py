@@ -45,6 +45,18 @@ vrrp_instance web {{
     }}
 }}
 """
+WITHOUT_ADDRESS = """\
+vrrp_instance cloud {{
+    nopreempt
+    notify_master "{script} primary"
+    notify_backup "{script} replica"
+}}
+"""
+SLOW_NOTIFY = """\
+#!/bin/sh
+test "$1" = replica -a -e /run/roles && sleep 6
+echo "$1" >>/run/roles
+"""
 
 
 @pytest.fixture(scope="module")
@@ -154,6 +166,30 @@ def test_tiebreaker_on_a_share_fails_over_after_a_power_cut(pair: Service) -> No
     pair.wait("the tie-breaker again", lambda: not pair.problems(idle))
 
     pair.assert_uninterrupted(returned)
+
+
+def test_imported_master_keeps_its_role_and_its_slow_script_finishes(pair: Service):
+    cluster, (master, backup) = pair.cluster, pair.configure(GROUP)
+    script, source = (cluster.lab.directory / e for e in ("role.sh", "cloud.conf"))
+    script.write_text(SLOW_NOTIFY)
+    script.chmod(0o755)
+    source.write_text(WITHOUT_ADDRESS.format(script=script))
+    words = ("config", "import", f"{master.name}={source}", "--master", master.name)
+    document = yaml.safe_load(cluster.ctl(master, *words).stdout)
+    document["resources"] |= RESOURCES
+    document["groups"] = GROUP["groups"]
+
+    def roles() -> list[list[str]]:
+        read = ["cat", "/run/roles"]
+        return [e.run(read, check=False).stdout.split() for e in (master, backup)]
+
+    pair.configure(document)
+    assert roles() == [["primary"], ["replica"]]
+
+    cluster.ctl(master, "move", "cloud", "--yes", "--wait")
+
+    handed_over = [["primary", "replica"], ["replica", "primary"]]
+    pair.wait("the end of the slow script", lambda: roles() == handed_over)
 
 
 def test_imported_pair_fails_over_within_5_s_of_a_power_cut(pair: Service, imported):

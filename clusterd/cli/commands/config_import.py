@@ -2,7 +2,7 @@
 
 import shlex
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TypedDict
 
@@ -15,6 +15,7 @@ from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 from clusterd.config.diagnostic import render_all
 from clusterd.config.import_report import Disposition, ImportNote
+from clusterd.config.import_summary import summarize
 
 
 class RemarkDocument(TypedDict):
@@ -41,7 +42,13 @@ class ImportDocument(TypedDict):
 @click.option(
     "--out", metavar="FILE", help="Write the configuration to FILE instead of stdout."
 )
-@click.option("--report", is_flag=True, help="Also report what was imported unchanged.")
+@click.option(
+    "--report", is_flag=True, help="Report every item, also those without effect."
+)
+@click.option(
+    "--master", metavar="NODE", default="",
+    help="keepalived's current master, for instances without an address.",
+)  # fmt: skip
 @click.option(
     "--offline", is_flag=True, help="Do not ask the cluster for the names of its nodes."
 )
@@ -51,6 +58,7 @@ def import_(
     files: tuple[str, ...],
     file_option: str | None,
     out: str | None,
+    master: str,
     *,
     report: bool,
     offline: bool,
@@ -58,8 +66,8 @@ def import_(
     """Convert a Pacemaker CIB or a keepalived.conf to a clusterd configuration.
 
     Works without a daemon and does not change the cluster. The format is recognized by
-    the content. Whatever was altered or not imported is reported with its line. Exits
-    with 64 if the input is invalid, or if a part of it is refused.
+    the content. Whatever was altered or lost is reported with its line. Exits with 64
+    if the input is invalid, or if a part of it is refused.
 
     A CIB may be compressed with bzip2, and may hold only the configuration section. The
     output of `crm configure show` is read through crmsh, which must be installed. For
@@ -77,7 +85,7 @@ def import_(
         raise CommandLineError("specify either FILE or --file (- for stdin)")
     try:
         result = import_formats.convert_files(
-            files or [file_option or "-"], session, is_offline=offline
+            files or [file_option or "-"], session, master, is_offline=offline
         )
     except import_formats.UnreadableInputError as error:
         session.inform(str(error))
@@ -89,16 +97,15 @@ def import_(
     if out is not None:
         with file_errors(out):
             Path(out).write_text(result.text, encoding="utf-8")
-    for each in result.notes:
-        if report or each.disposition is not Disposition.CARRIED:
-            session.inform(each.render(result.name))
+    for each in result.notes if report else summarize(result.notes):
+        session.inform(each.render(result.name))
     session.inform(f"{result.name}: imported; {_totals(result.notes)}")
+    is_refused = any(each.disposition is Disposition.REFUSED for each in result.notes)
     if result.errors:  # The YAML needs manual correction.
         session.inform(render_all(result.errors))
-    elif result.apply_options is not None:
+    elif result.apply_options is not None and not is_refused:
         words = shlex.join([out or "FILE", *result.apply_options])
         session.inform(f"to apply it, run: clusterctl config apply {words}")
-    is_refused = any(each.disposition is Disposition.REFUSED for each in result.notes)
     return Exit.USAGE if result.errors or is_refused else Exit.DONE
 
 
@@ -111,9 +118,9 @@ def _remark(note: ImportNote, file: str) -> RemarkDocument:
     )
 
 
-def _totals(notes: Iterable[ImportNote]) -> str:
+def _totals(notes: Sequence[ImportNote]) -> str:
     counts = Counter(each.disposition for each in notes)
-    changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
+    changed, left = counts[Disposition.CHANGED], sum(each.is_loss for each in notes)
     review = counts[Disposition.REVIEW]
     more = f", {review} to review" if review else ""
     if refused := counts[Disposition.REFUSED]:

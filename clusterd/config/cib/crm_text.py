@@ -38,6 +38,7 @@ _NODE_ATTRIBUTE = re.compile(r"#(uname|id|kind|is_dc|role|health|\w+-(name|versi
 """Built-in attributes, which can begin a continuation line and are not comments."""
 _NAME = r"\w(?:[\w.@:+-]|\\x[0-9a-f]{2})*"
 _AGENT = re.compile(rf"@?{_NAME}|stonith:\w+/{_NAME}|lsb:(?:/{_NAME})+")
+_STACK_PROPERTY = re.compile("(expected-quorum-votes|cluster-infrastructure)=")
 _ID = re.compile(r"\w[\w.:-]*")
 
 
@@ -82,16 +83,23 @@ def read_statements(data: bytes) -> list[Statement]:
 
 
 def crmsh_input(statements: Sequence[Statement]) -> list[Statement]:
-    """Join the `property` statements without an id, which crmsh accepts only once."""
+    """Join the `property` statements without an id, which crmsh accepts only once.
+
+    The properties by which an old Pacemaker described its stack are left out.
+    """
     joined: dict[object, Statement] = {}
     for each in statements:
         keyword, *rest = each.words
+        if keyword == "property":
+            rest = [word for word in rest if not _STACK_PROPERTY.match(word)]
+            if not rest:
+                continue
         is_plain = all(re.match(r"\w[\w.-]*=", word) for word in rest)
         key = keyword if keyword in _SETTINGS and is_plain else each
         if first := joined.get(key):
             joined[key] = replace(first, words=(*first.words, *rest))
         else:
-            joined[key] = each
+            joined[key] = replace(each, words=(keyword, *rest))
     return list(joined.values())
 
 

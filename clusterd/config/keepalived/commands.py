@@ -105,7 +105,8 @@ def read_script(
         report.review(
             statement.place,
             f"`{statement.keyword}` has shell syntax, so `{shell}` runs it;"
-            " keepalived 2 passes such syntax to a program as arguments",
+            " keepalived 2 passes such syntax to the program, so if it is an argument"
+            " or part of a password, quote it",
         )
         return Command(in_shell(text, shell), account, has_shell=True)
     return Command(text, account)

@@ -5,7 +5,8 @@ from dataclasses import dataclass
 
 from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER
 from clusterd.config.diagnostic import Diagnostic
-from clusterd.config.import_report import ImportNote, ImportReport, Place
+from clusterd.config.import_report import Disposition, ImportNote, ImportReport, Place
+from clusterd.config.import_summary import summarize
 from clusterd.config.includes.expansion import ExpansionError, IncludeReadError, expand
 from clusterd.config.keepalived.coverage import report_unused
 from clusterd.config.keepalived.document import Document
@@ -41,7 +42,11 @@ def import_keepalived(
         virtual_servers.add(root)
         report_unused(root, report)
     if not document.resources and not document.balancers:
-        reasons = "".join(f"\n{e.render('')}" for e in report.notes() if e.is_loss)
+        reasons = "".join(
+            f"\n{e.render('')}"
+            for e in summarize(report.notes())
+            if e.is_loss or e.disposition is Disposition.REFUSED
+        )
         text = f"there is no address, script or TCP virtual server to import{reasons}"
         raise KeepalivedError(Place(files[0].name, 0), text)
     general = ImportReport()
@@ -85,8 +90,7 @@ def _advise_on_scripts(document: Document, report: ImportReport) -> None:
         report.review(
             0,
             "scripts run as root unless the result names a `user`; keepalived prefers"
-            " the user `keepalived_script`. A check whose script is missing now fails,"
-            " and one that stops keepalived must exit with an error instead",
+            " the user `keepalived_script`",
         )
 
 

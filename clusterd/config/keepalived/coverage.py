@@ -4,7 +4,12 @@ from collections import defaultdict
 from difflib import get_close_matches
 
 from clusterd.config.import_report import ImportReport
-from clusterd.config.keepalived.keywords import KEYWORDS, PROCESS_SETTING
+from clusterd.config.keepalived.keywords import (
+    ESSENTIAL,
+    HARMLESS,
+    KEYWORDS,
+    PROCESS_SETTING,
+)
 from clusterd.config.keepalived.syntax import Statement
 
 
@@ -25,7 +30,10 @@ def report_unused(block: Statement, report: ImportReport) -> None:
             + ("" if each.place == first else f" (line {each.place.line})")
             for each in statements
         ]
-        report.left_behind(first, f"{', '.join(names)}: {reason}")
+        add = report.omitted if reason in HARMLESS else report.left_behind
+        if reason in ESSENTIAL and any(e.values or e.children for e in statements):
+            add = report.refused
+        add(first, f"{', '.join(names)}: {reason}")
 
 
 def _label(block: Statement, statement: Statement) -> str:

@@ -11,7 +11,9 @@ from clusterd.config.keepalived.commands import Account, Command, in_shell
 from clusterd.config.keepalived.instances import Hooks, Unit
 
 _RECHECK_SECONDS = 2
-"""For a check during a stop, which has 5 s in all."""
+"""For a check that decides between BACKUP and FAULT."""
+_IN_BACKGROUND = {"ignore_errors": "true", "timeout": "500ms", "keep_running": "true"}
+"""keepalived waits for no script. The short wait keeps quick ones in order."""
 
 
 def transition_params(hooks: Hooks, unit: Unit) -> dict[str, str]:
@@ -40,17 +42,21 @@ def lifecycle_params(hooks: Hooks, unit: Unit) -> dict[str, str]:
     if start and unit.addresses:  # The holder of an adopted address is no backup.
         is_holder = f"ip -o address show to {unit.addresses[0].ip} | grep -q ."
         start = in_shell(f"{is_holder} || {{ {_script(backup, account)}; }}")
+    elif (
+        start and unit.master_since is not None
+    ):  # Nor is the master, until it reboots.
+        is_master = (
+            f"test $(grep btime /proc/stat | cut -c7-) -lt {unit.master_since:.0f}"
+        )
+        start = in_shell(f"{is_master} || {{ {_script(backup, account)}; }}")
     return _params(start, _sequence(stop, account), account)
 
 
 def report_differences(hooks: Hooks, unit: Unit, report: ImportReport) -> None:
     """Say when the scripts run, where that differs from keepalived."""
-    parts = [
-        "a script may take 60 s when the node gains the address and 5 s in all when it"
-        " loses it, and a failover may wait for the latter"
-    ]
+    parts = ["a failover from a lost node waits for their stop timeout"]
     if _commands(hooks, "MASTER"):
-        parts.append("MASTER is notified again when clusterd adopts the address")
+        parts.append("MASTER is notified again at the takeover")
     if _commands(hooks, "FAULT") and any(_health_tests(unit)):
         parts.append(
             "a node that has no address is not notified of FAULT and of the return to"
@@ -108,4 +114,4 @@ def _sequence(commands: Sequence[Command], account: Account) -> str:
 
 def _params(start: str, stop: str, account: Account) -> dict[str, str]:
     given = {k: v for k, v in (("start_command", start), ("stop_command", stop)) if v}
-    return given and given | account.params() | {"ignore_errors": "true"}
+    return given and given | account.params() | _IN_BACKGROUND

@@ -12,6 +12,7 @@ from clusterd.config.keepalived.instances import (
     read_units,
     unicast_addresses,
 )
+from clusterd.config.keepalived.scripts import ScriptReader
 from clusterd.config.keepalived.source import FindFiles, KeepalivedError, Preprocessor
 from clusterd.config.keepalived.syntax import Statement, parse
 from clusterd.model.names import is_same_host, is_valid_name
@@ -41,6 +42,9 @@ class Surroundings:
     """The number of its nodes, including witnesses."""
     local_addresses: frozenset[str] = frozenset()
     """The IP addresses that this machine has now."""
+    master: str = ""
+    """The host that the user has named as keepalived's master."""
+    now_wall: float = 0.0
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -94,15 +98,54 @@ class HostReader:
             self._read_only_file(first)
         if all(each.name for each in self._hosts):
             self._add_members_without_file()
+        self._check_master()
         return self._hosts
 
     def count(self) -> int | None:
         """Return the number of nodes that the cluster will have, if that is known."""
         named = sum(1 for each in self._hosts if each.name)
         size = self._surroundings.size
-        listed = max(len(each.peers) + 1 for each in self._clues)
-        count = max(named, size if size > 1 else listed)
+        count = max(named, size if size > 1 else self._count_unicast_hosts())
         return count if count > 1 else None
+
+    def _count_unicast_hosts(self) -> int:
+        """Count the hosts in `unicast_peer`, which may list the host itself."""
+        if len(self._clues) > 1:
+            return len(set().union(*(each.peers for each in self._clues)))
+        (only,) = self._clues
+        if only.own_addresses or len(only.peers) < 2:
+            return len(only.peers) + 1
+        if not only.peers.isdisjoint(self._surroundings.local_addresses):
+            return len(only.peers)
+        self._report.review(
+            Place(only.file.name, 0),
+            "assumed that `unicast_peer` lists only the other hosts; if it lists this"
+            " one too, add `unicast_src_ip` and import again",
+        )
+        return len(only.peers) + 1
+
+    def _mark_master(self, unit: Unit, name: str) -> None:
+        master = self._surroundings.master
+        if master and not unit.addresses and is_same_host(master, name):
+            unit.master_since = self._surroundings.now_wall
+
+    def _check_master(self) -> None:
+        """Ask for the master of the units in which no address shows it."""
+        master = self._surroundings.master
+        units = [e for h in self._hosts for e in h.units if e.hooks and not e.addresses]
+        if master and all(each.master_since is None for each in units):
+            text = "--master is only for an instance with notify scripts and no address"
+            if units:
+                text = (
+                    f"no file belongs to the master {master}; give it as {master}=FILE"
+                )
+            raise KeepalivedError(Place(self._clues[0].file.name, 0), text)
+        for each in () if master else units:
+            self._report.refused(
+                each.place,
+                f"`{each.name}` has no address that shows which host is the master, so"
+                " the takeover could demote it; import again with `--master NODE`",
+            )
 
     def _gather_clues(self, file: HostFile) -> _Clues:
         preprocessor = Preprocessor(file.node, self._find, ImportReport())
@@ -132,6 +175,7 @@ class HostReader:
 
     def _assume_peers(self, unit: Unit, held: frozenset[str]) -> Unit:
         is_holder = any(each.ip in held for each in unit.addresses)
+        is_holder = is_holder or unit.master_since is not None
         is_first = is_holder or unit.is_master or unit.priority > DEFAULT_PRIORITY
         priority = min(max(unit.priority + (-1 if is_first else 1), 1), OWNER_PRIORITY)
         self._report.review(
@@ -140,7 +184,12 @@ class HostReader:
             f" {priority}, just {'below' if is_first else 'above'} this host's"
             f" {unit.priority}; for the real priorities, import one file per host",
         )
-        return replace(unit, priority=priority)
+        peer = replace(
+            unit, priority=priority, tracks=[*unit.tracks], master_since=None
+        )
+        for each in unit.tracks_of_others:
+            peer.add_track(each)
+        return peer
 
     def _read_shared_file(self, clues: _Clues) -> None:
         for config_id in clues.config_ids:
@@ -218,8 +267,11 @@ class HostReader:
         lines = Preprocessor(config_id, self._find, self._report).read(
             file.name, file.data
         )
+        scripts = ScriptReader(self._find, self._report)
         host.root = parse(file.name, lines, self._report)
-        host.units = read_units(host.root, self._report)
+        host.units = read_units(host.root, scripts, self._report)
+        for each in host.units:
+            self._mark_master(each, name)
         self._hosts.append(host)
         return host
 

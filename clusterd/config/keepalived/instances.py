@@ -23,6 +23,7 @@ from clusterd.config.keepalived.network import (
     read_routes,
     read_virtual_mac,
 )
+from clusterd.config.keepalived.scripts import ScriptReader
 from clusterd.config.keepalived.syntax import Statement
 from clusterd.config.keepalived.tracking import Track, TrackReader, link_check
 from clusterd.config.keepalived.values import (
@@ -62,6 +63,10 @@ class Unit:
     preempts: bool = True
     addresses: list[Address] = field(default_factory=list)
     tracks: list[Track] = field(default_factory=list)
+    tracks_of_others: list[Track] = field(default_factory=list)
+    """Weighted ones, which count only below priority 255."""
+    master_since: float | None = None
+    """On the current master of a unit without an address: the time of the import."""
     hooks: list[Hooks] = field(default_factory=list)
     routes: list[NetworkCommands] = field(default_factory=list)
     macs: list[VirtualMac] = field(default_factory=list)
@@ -76,9 +81,13 @@ class Unit:
             self.tracks.append(track)
 
 
-def read_units(root: Statement, report: ImportReport) -> list[Unit]:
+def read_units(
+    root: Statement, scripts: ScriptReader, report: ImportReport
+) -> list[Unit]:
     """Return the units of one host. Raises KeepalivedError."""
-    return _UnitReader(root, report).read()
+    units = _UnitReader(root, scripts, report).read()
+    scripts.report_all(root)
+    return units
 
 
 def unicast_addresses(root: Statement) -> tuple[set[str], set[str]]:
@@ -99,7 +108,9 @@ def unicast_addresses(root: Statement) -> tuple[set[str], set[str]]:
 
 
 class _UnitReader:
-    def __init__(self, root: Statement, report: ImportReport) -> None:
+    def __init__(
+        self, root: Statement, scripts: ScriptReader, report: ImportReport
+    ) -> None:
         self._root = root
         self._report = report
         settings = [e for block in root.take_all("global_defs") for e in block.children]
@@ -107,7 +118,7 @@ class _UnitReader:
         self._account = (
             read_account(self._globals.take("script_user"), report) or Account()
         )
-        self._tracks = TrackReader(root, self._account, report)
+        self._tracks = TrackReader(root, self._account, scripts, report)
         self._addresses: dict[str, Place] = {}
 
     def read(self) -> list[Unit]:
@@ -282,14 +293,15 @@ class _UnitReader:
                 why = "is listed twice"
             elif is_own and (track.weight or track.on_pass):
                 why = "is the instance's own interface"
-            elif track.weight and unit.priority == OWNER_PRIORITY:
-                why = "has a weight at priority 255"
             elif (
                 track.weight
                 and check.kind in _UNWEIGHTED_IN_GROUP
                 and not keeps_weights
             ):
                 why = "has a weight in a member of a sync group"
+            elif track.weight and unit.priority == OWNER_PRIORITY:
+                why = "has a weight at priority 255"
+                unit.tracks_of_others.append(track)
             if why:
                 text = f"`{check.name}` {why}, so keepalived ignores this entry too"
                 self._report.left_behind(place, text)
@@ -324,5 +336,6 @@ class _UnitReader:
         unit.hooks += member.hooks
         unit.routes += member.routes
         unit.macs += member.macs
+        unit.tracks_of_others += member.tracks_of_others
         for each in member.tracks:
             unit.add_track(each)

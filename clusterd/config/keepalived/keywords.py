@@ -11,9 +11,15 @@ def _same(reason: str, words: str) -> dict[str, str]:
 
 
 def _converted(words: str) -> dict[str, str]:
-    return _same("no effect here", words)
+    return _same(_NO_EFFECT, words)
 
 
+_NO_EFFECT = "no effect here"
+_UNUSED = "nothing that was imported refers to it"
+_NAMES = "the nodes have names of their own"
+_LINKBEAT = "the state of a link is read from the kernel every second"
+_STATIC = "these do not move; put them into the network configuration of the host"
+_NAMESPACE = "clusterd manages addresses only in the host's network namespace"
 _VRRP = "clusterd does not use VRRP; its nodes have their own authenticated connection"
 _MAIL = "clusterd sends no mail; use the agent `clusterd:Alert`"
 _ARP = "addresses are announced as the `announce_*` parameters of `clusterd:VIP` say"
@@ -23,6 +29,13 @@ _BFD = "clusterd has no BFD"
 _FILTER = "clusterd does not drop packets to a virtual address"
 _CONTENT = "the health check looks only at the status code"
 PROCESS_SETTING = "settings of the keepalived process"
+
+HARMLESS = frozenset(
+    {_NO_EFFECT, _UNUSED, _NAMES, _LINKBEAT, _VRRP, _ARP, PROCESS_SETTING}
+)
+"""The reasons for statements that nobody will miss."""
+ESSENTIAL = frozenset({_STATIC, _NAMESPACE})
+"""The reasons for statements without which an address or a route is lost."""
 
 _TRACKING = _converted("track_interface track_script track_file track_process") | {
     "track_bfd": _BFD
@@ -36,10 +49,9 @@ _NOTIFY = (
     | {"smtp_alert": _MAIL}
 )
 _WEIGHT = _converted("weight")
-_RETRIES = _converted("connect_timeout retry nb_get_retry delay_loop") | _same(
-    "the health check runs at one fixed interval, and members start as up",
-    "delay_before_retry warmup alpha",
-)
+_RETRIES = _converted(
+    "connect_timeout retry nb_get_retry delay_loop delay_before_retry"
+) | _same("members are checked at once, and start as up", "warmup alpha")
 _CHECKER = (
     _RETRIES
     | _converted("connect_ip connect_port")
@@ -72,27 +84,27 @@ CHECKERS = (
 KEYWORDS: Mapping[str, Mapping[str, str]] = {
     "": _converted("global_defs vrrp_instance vrrp_sync_group virtual_server")
     | _same(
-        "nothing that was imported refers to it",
+        _UNUSED,
         "vrrp_script vrrp_track_process track_file vrrp_track_file"
-        " virtual_server_group",
+        " virtual_server_group track_group",
     )
     | _same(
-        "these do not move; put them into the network configuration of the host",
-        "static_ipaddress static_routes static_rules track_group",
+        _STATIC,
+        "static_ipaddress static_routes static_rules",
     )
     | _same(
-        "the state of a link is read from the kernel every second",
+        _LINKBEAT,
         "linkbeat_interfaces linkbeat_use_polling interface_up_down_delays",
     )
     | _same(
-        "clusterd manages addresses only in the host's network namespace",
+        _NAMESPACE,
         "net_namespace net_namespace_ipvs namespace_with_ipsets",
     )
     | _same(PROCESS_SETTING, "instance use_pid_dir child_wait_time")
     | {"bfd_instance": _BFD, "garp_group": _ARP}
     | {"SSL": "health checks use no client certificate and verify none"},
     "global_defs": _converted("script_user default_interface vmac_prefix")
-    | _same("the nodes have names of their own", "router_id lvs_id")
+    | _same(_NAMES, "router_id lvs_id")
     | _same(
         _MAIL,
         "notification_email notification_email_from smtp_server smtp_helo_name"

@@ -6,7 +6,7 @@ resource where it is if the scores are equal.
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from itertools import product
+from itertools import combinations, product
 
 from clusterd.config.import_report import ImportReport
 from clusterd.config.keepalived.document import Document, Entry, all_of
@@ -51,8 +51,11 @@ class Placement:
         offset = 0 if is_exact else max(0, 1 - lowest)  # A negative score is a ban.
         for host, unit in self._units.items():
             score = unit.priority + offset + bonuses.get(host, 0)
+            if stickiness and unit.master_since is not None:
+                score += self._master_bonus(host)
             self._document.add_score(self._resource, host, score)
         self._add_tracks()
+        self._note_idle_weights(stickiness if not bonuses else 0)
         if is_exact:
             self._add_limits()
         else:
@@ -79,9 +82,7 @@ class Placement:
             host
             for host, unit in units.items()
             if any(
-                _limited(_extreme(unit, 1), unit) > _limited(_extreme(other, -1), other)
-                for each, other in units.items()
-                if each is not host
+                _can_exceed(unit, e) for other, e in units.items() if other is not host
             )
         ]
         preempting = [each for each in rivals if units[each].preempts]
@@ -98,6 +99,35 @@ class Placement:
             return STICKINESS, {preempting[0]: STICKINESS}
         self._note("only some hosts have `nopreempt`; now all of them preempt")
         return 0, {}
+
+    def _master_bonus(self, master: Host) -> int:
+        """Return what makes it the first choice; no probe finds its role running."""
+        others = (e.priority for host, e in self._units.items() if host is not master)
+        bonus = max(0, max(others, default=0) + 1 - self._units[master].priority)
+        if bonus:
+            self._note(
+                f"the score of {master.name} is raised by {bonus}, so that it stays the"
+                " master; you can undo that after the takeover"
+            )
+        return bonus
+
+    def _note_idle_weights(self, stickiness: int) -> None:
+        """Report weights with which a failed check never causes a failover."""
+        units = list(self._units.values())
+        if len(units) < 2 or not any(map(_weighted, units)):
+            return
+        can_overtake = any(
+            _can_exceed(one, other) and _can_exceed(other, one)
+            for one, other in combinations(units, 2)
+        )
+        if stickiness or (not can_overtake and all(e.name for e in self._units)):
+            why = (
+                "of `nopreempt`" if stickiness else "the priorities differ by too much"
+            )
+            self._note(
+                f"as in keepalived, its weights never move it, because {why}; without"
+                " a weight, a check is required"
+            )
 
     def _add_tracks(self) -> None:
         hosts: dict[tuple[str, bool, int], list[Host]] = defaultdict(list)
@@ -152,6 +182,11 @@ def _result(check: str, *, passes: bool) -> Entry:
 
 def _weighted(unit: Unit) -> list[Track]:
     return [each for each in unit.tracks if each.weight]
+
+
+def _can_exceed(unit: Unit, other: Unit) -> bool:
+    """Tell whether some check results give `unit` the higher effective priority."""
+    return _limited(_extreme(unit, 1), unit) > _limited(_extreme(other, -1), other)
 
 
 def _extreme(unit: Unit, sign: int) -> int:

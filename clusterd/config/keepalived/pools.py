@@ -209,14 +209,18 @@ class PoolReader:
         retries = read_integer(
             _inherited(blocks, "retry", "nb_get_retry"), 0, 999, report
         )
+        retries = 1 if retries is None else retries
+        loop = read_seconds(_inherited(blocks, "delay_loop"), report) or 60
+        pause = read_seconds(_inherited(blocks, "delay_before_retry"), report)
+        pause = pause or (3 if checker.keyword in _HTTP else 1)
+        # HAProxy has one interval. This one finds a dead member as soon as keepalived.
+        interval = min(loop, round((loop + retries * pause) / (retries + 1), 1))
         return {
-            "interval": duration(
-                read_seconds(_inherited(blocks, "delay_loop"), report) or 60
-            ),
+            "interval": duration(interval or loop),
             "timeout": duration(
                 read_seconds(_inherited(blocks, "connect_timeout"), report) or 5
             ),
-            "fall": 2 if retries is None else retries + 1,
+            "fall": retries + 1,
             "rise": 1,
         }
 

@@ -141,15 +141,20 @@ class Preprocessor:
         return _REFERENCE.sub(value, text)
 
     def _include(self, place: Place, pattern: str, files: Sequence[str]) -> list[Line]:
-        found = [e for e in self._find(pattern, place.file) if e[0] not in files]
+        matches = self._find(pattern, place.file)
+        found = [each for each in matches if each[0] not in files]
         if len(files) > DEPTH_MAX:
             raise KeepalivedError(place, "the includes are nested too deeply")
         if found:
             names = ", ".join(name for name, _ in found)
             self._report.changed(place, f"`include {pattern}`: read {names}")
+        elif matches:
+            self._report.omitted(place, f"`include {pattern}`: no further file matches")
         else:
-            self._report.left_behind(
-                place, f"`include {pattern}`: no further readable file matches"
+            self._report.refused(
+                place,
+                f"`include {pattern}`: no readable file matches; copy the files here,"
+                " or remove this line if there are none",
             )
         return [line for name, data in found for line in self.read(name, data, files)]
 

@@ -14,6 +14,7 @@ from clusterd.config.keepalived.commands import (
     read_account,
     read_script,
 )
+from clusterd.config.keepalived.scripts import ScriptReader
 from clusterd.config.keepalived.syntax import Statement, refuse_placeholder
 from clusterd.config.keepalived.values import (
     duration,
@@ -47,6 +48,8 @@ class Check:
     params: dict[str, str]
     interval: float = 1.0
     timeout: float = 0.0
+    stops_keepalived: bool = False
+    """It gives up the address in that way, whatever its weight."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +74,15 @@ def link_check(place: Place, interface: str) -> Check:
 class TrackReader:
     """Reads the `track_*` lists of one host."""
 
-    def __init__(self, root: Statement, account: Account, report: ImportReport) -> None:
+    def __init__(
+        self,
+        root: Statement,
+        account: Account,
+        scripts: ScriptReader,
+        report: ImportReport,
+    ) -> None:
         self._root = root
+        self._scripts = scripts
         self._account = account
         self._report = report
 
@@ -106,6 +116,8 @@ class TrackReader:
         weight, is_reverse = self._weight(place, options, setting)
         if check is None:
             return None
+        if check.stops_keepalived:
+            return Track(check, on_pass=False, weight=0)
         if kind == "track_file":
             return self._file_track(place, check, weight, is_reverse=is_reverse)
         if weight == 0:
@@ -193,6 +205,9 @@ class TrackReader:
         return Check(
             place=block.place, kind=kind, name=block.name, params=params,
             interval=interval, timeout=timeout,
+            stops_keepalived=any(
+                map(self._scripts.controls_keepalived, block.find("script")[-1:])
+            ),
         )  # fmt: skip
 
     def _script_params(

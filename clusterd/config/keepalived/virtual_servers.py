@@ -83,7 +83,7 @@ class VirtualServers:
         entry: Entry = {"address": resource or ip}
         if resource is None:
             entry["meta"] = {"target-role": "stopped"}
-            self._report.review(
+            self._report.refused(
                 place,
                 f"no instance has {ip}, so the load balancer `{name}` is stopped. If"
                 " the cluster should hold that address, remove it from the hosts and"
@@ -143,7 +143,7 @@ class VirtualServers:
             )
 
     def _refuse(self, statement: Statement, reason: str) -> None:
-        self._report.left_behind(
+        self._report.refused(
             statement.place, f"`{' '.join(statement.words[:3])}`: {reason}"
         )
 

@@ -152,6 +152,21 @@ def test_address_of_a_bare_pair_is_taken_over_without_a_lost_request(tmp_path):
         assert cluster.holders.now == ("n2",)
 
 
+def test_keepalived_gets_its_address_back(tmp_path):
+    with _web_servers(tmp_path, ["keepalived"], count=2) as cluster:
+        _start_keepalived(cluster)
+        _follow(cluster, "From keepalived")
+        hosts = {"n3": cluster.hosts["n2"], **cluster.hosts}
+
+        follow(section("take-over-a-vip.md", "Back to keepalived"), hosts, {})
+
+        cluster.end_measurement("back to keepalived")
+        assert cluster.holders.now == ("n1",)
+        cluster.on_all(
+            "systemctl is-active keepalived && ! systemctl is-active clusterd"
+        )
+
+
 def test_address_of_keepalived_is_taken_over_after_a_clean_stop(tmp_path):
     with _web_servers(tmp_path, ["keepalived"]) as cluster:
         _start_keepalived(cluster)

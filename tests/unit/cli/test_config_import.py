@@ -135,3 +135,54 @@ def test_file_of_no_known_format_names_the_formats(file: Path) -> None:
 
     assert found.return_value == Exit.USAGE
     assert "nor a keepalived.conf" in found.stderr
+
+
+@pytest.mark.parametrize(
+    "lost",
+    [
+        "virtual_server 203.0.113.10 53 {\nprotocol UDP\n}",
+        "virtual_server 203.0.113.99 80 {\nreal_server 10.0.0.1 80\n}",
+        "include missing/*.conf",
+        "static_ipaddress {\n203.0.113.7\n}",
+        instance(name="other", address="vip.example.org"),
+    ],
+)
+def test_lost_service_is_refused_last_and_without_the_apply_command(tmp_path, lost):
+    (file := tmp_path / "keepalived.conf").write_text(f"{lost}\n{instance()}")
+
+    found = run(file, "--offline")
+
+    assert found.return_value == Exit.USAGE
+    assert ": refused: " in found.stderr.splitlines()[-2]
+    assert "config apply" not in found.stderr
+
+
+def test_report_merges_equal_notes_and_omits_harmless_statements(tmp_path):
+    texts = (
+        instance("advert_int 1", "smtp_alert", name=f"v{n}", address=f"10.0.0.{n}")
+        for n in range(1, 61)
+    )
+    (file := tmp_path / "keepalived.conf").write_text("".join(texts))
+
+    short, full = (run(file, "--offline", *e).stderr for e in ((), ("--report",)))
+
+    assert len(short.splitlines()) < 10
+    assert "`v5` and 55 more" in short
+    assert "`smtp_alert`" in short
+    assert ("advert_int" in short, "advert_int" in full) == (False, True)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "global\n  daemon\nfrontend web\n  bind :80\n",
+        "user www-data;\nhttp {\n  server {\n    location /a {\n}}}\n",
+    ],
+)
+def test_configuration_of_a_proxy_is_recognized_and_stays(tmp_path, text):
+    (file := tmp_path / "proxy.cfg").write_text(text)
+
+    found = run(file)
+
+    assert found.return_value == Exit.USAGE
+    assert "stays as it is" in found.stderr

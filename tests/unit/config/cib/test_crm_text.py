@@ -74,6 +74,16 @@ def test_invalid_statement_is_refused_with_its_line(statement, message) -> None:
     assert raised.value.line == 2
 
 
+def test_properties_of_an_old_stack_are_left_out() -> None:
+    text = (
+        b"property expected-quorum-votes=3\nproperty x: cluster-infrastructure=a b=2\n"
+    )
+
+    (only,) = crmsh_input(read_statements(text))
+
+    assert only.words == ("property", "x:", "b=2")
+
+
 def test_properties_without_an_id_become_one_statement() -> None:
     statements = read_statements(b"property a=1\nproperty x: b=2\nproperty c=3\n")
 

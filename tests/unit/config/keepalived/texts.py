@@ -167,7 +167,9 @@ def _metadata():
     return {str(each): shipped_metadata(each) for each in names}
 
 
-def imported(*texts, members=("n1", "n2"), includes=None, witnesses=0, held=()):
+def imported(
+    *texts, members=("n1", "n2"), includes=None, witnesses=0, held=(), master=""
+):
     """Import on n1. A text is a `HostFile`, the only file, or that of n1, n2, ..."""
     files = [
         each
@@ -188,6 +190,7 @@ def imported(*texts, members=("n1", "n2"), includes=None, witnesses=0, held=()):
         members={each: [f"192.0.2.{n}"] for n, each in enumerate(members, start=1)},
         size=len(members) + witnesses,
         local_addresses=frozenset(held),
+        master=master,
     )
     result = import_keepalived(files, around, find)
     assert not result.errors, render_all(result.errors)

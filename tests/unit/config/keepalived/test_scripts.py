@@ -1,0 +1,103 @@
+"""The import reads the scripts of a keepalived.conf, and refuses what cannot work."""
+
+import pytest
+
+from clusterd.config.import_report import Disposition
+from tests.unit.config.keepalived.texts import imported, instance, script
+
+PATH = "/etc/keepalived/check.sh"
+WEIGHTED = script("db", "weight -5", command=f'"{PATH}"') + instance(
+    "track_script { db }"
+)
+
+
+def refusals(text, scripts):
+    found = imported(text, includes=scripts).notes
+    return [each.text for each in found if each.disposition is Disposition.REFUSED]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "systemctl stop keepalived",
+        "/usr/bin/systemctl --no-block stop keepalived.service",
+        "pidof nginx || systemctl disable --now keepalived",
+        "  service keepalived restart # again",
+        "/etc/init.d/keepalived stop",
+        "echo 'giving up'; killall -9 keepalived",
+        'pkill -f "keepalived"',
+        "kill $(cat /run/keepalived.pid)",
+        "ps -ef | grep keepalived | awk '{print $2}' | xargs kill",
+        "docker stop keepalived",
+        "systemctl stop $UNIT",
+        'kill "${pid}"',
+    ],
+)
+def test_check_that_stops_keepalived_is_refused_with_its_line(line):
+    text = f"#!/bin/sh\nUNIT=keepalived\npid=$(pidof keepalived)\n{line} -pHUNTER\n"
+
+    (refusal,) = refusals(WEIGHTED, {PATH: text})
+
+    assert f"in {PATH}:4," in refusal
+    assert "HUNTER" not in refusal
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "# systemctl stop keepalived",
+        'echo "will not stop keepalived" >>/var/log/keepalived.log',
+        "logger -t keepalived restart nginx",
+        "systemctl restart nginx >>/var/log/keepalived/check.log",
+        "killall -0 keepalived",
+        "pkill -USR1 keepalived",
+        "pidof keepalived && systemctl start nginx",
+        "/etc/keepalived/nginx.sh stop",
+    ],
+)
+def test_script_that_only_mentions_keepalived_is_accepted(line):
+    assert refusals(WEIGHTED, {PATH: f"#!/bin/sh\n{line}\n"}) == []
+
+
+def test_weighted_check_that_stops_keepalived_becomes_required():
+    found = imported(WEIGHTED, includes={PATH: "#!/bin/sh\npkill keepalived\n"})
+
+    rules = {each["name"]: each for each in found.yaml["constraints"]["location"]}
+    assert rules["web-db"]["when"] == {"attribute": "db", "value": 0}
+    assert rules["web-db"]["score"] == "-inf"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        instance(f'notify_fault "/bin/bash {PATH} fault"'),
+        instance('notify_backup "/opt/outer.sh"'),
+        instance('notify_backup "/bin/systemctl stop keepalived"'),
+        instance() + "virtual_server 203.0.113.10 3306 {\nreal_server 10.0.0.1 3306 {\n"
+        f"notify_down {PATH}\n}}\n}}",
+    ],
+    ids=["interpreter", "called script", "inline", "notify_down"],
+)
+def test_any_other_script_that_stops_keepalived_is_refused(text):
+    scripts = {
+        PATH: "#!/bin/sh\npkill keepalived\n",
+        "/opt/outer.sh": f"#!/bin/sh\n/opt/outer.sh again\n. {PATH}\n",
+    }
+
+    (refusal,) = refusals(text, scripts)
+
+    assert "stops or starts keepalived" in refusal
+
+
+@pytest.mark.parametrize(
+    "start", ["", "\ufeff#!/bin/sh\n", "#!/bin/sh\r\n", "\n#!/bin/sh\n"]
+)
+def test_script_that_the_kernel_cannot_execute_is_refused(start):
+    (refusal,) = refusals(WEIGHTED, {PATH: f"{start}true\n"})
+
+    assert "valid `#!` line" in refusal
+
+
+def test_script_that_cannot_be_read_is_named_unless_nothing_uses_it():
+    assert f"`{PATH}` could not be read" in imported(WEIGHTED).report
+    assert PATH not in imported(script("db", command=PATH) + instance()).report

@@ -66,7 +66,7 @@ def convert_files(
         around = find_surroundings(session, is_offline=is_offline)
         return _convert_keepalived(files, replace(around, master=master))
     for each in others:
-        if _PROXY_CONFIGURATION.search(each.data) and b"<" not in each.data[:100]:
+        if b"<" not in each.data[:100] and _PROXY_CONFIGURATION.search(each.data):
             raise UnreadableInputError(f"{each.name}: error: {_STAYS}")
     if master:
         raise CommandLineError("--master is only for a keepalived.conf")

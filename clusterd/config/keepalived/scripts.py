@@ -61,15 +61,16 @@ class ScriptReader:
                 f" no longer moves the address; {_remedy(keyword)}",
             )
         program = _program(statement.name)
-        if not program.startswith("/") or _SYSTEM_PROGRAM.fullmatch(program):
+        if not program.startswith("/"):
             return
         found = self._read(program, statement.place)
         if found is None:
-            report.review(
-                statement.place,
-                f"`{program}` could not be read here; it must be executable on every"
-                " node, and must not stop or start keepalived",
-            )
+            if not _SYSTEM_PROGRAM.fullmatch(program):
+                report.review(
+                    statement.place,
+                    f"`{program}` could not be read here; it must be executable on"
+                    " every node, and must not stop or start keepalived",
+                )
         elif keyword in ("script", *_NOTIFY) and not _is_executable(found[1]):
             report.refused(
                 statement.place,
@@ -82,6 +83,8 @@ class ScriptReader:
             yield statement.place
         paths = list(dict.fromkeys(_CALLED.findall(statement.name)))
         for path in paths:  # It grows by the scripts that these call.
+            if path.endswith("init.d/keepalived"):  # Its caller's argument decides.
+                continue
             found = self._read(path, statement.place)
             if found is None or b"\0" in found[1][:1000]:
                 continue
@@ -92,8 +95,6 @@ class ScriptReader:
             paths += new[: max(0, FILES_MAX - len(paths))]
 
     def _read(self, path: str, place: Place) -> tuple[str, bytes] | None:
-        if _SYSTEM_PROGRAM.fullmatch(path):
-            return None
         return next(iter(self._find(glob.escape(path), place.file)), None)
 
 

@@ -53,10 +53,16 @@ def test_check_that_stops_keepalived_is_refused_with_its_line(line):
         "pkill -USR1 keepalived",
         "pidof keepalived && systemctl start nginx",
         "/etc/keepalived/nginx.sh stop",
+        "/etc/init.d/keepalived status",
     ],
 )
 def test_script_that_only_mentions_keepalived_is_accepted(line):
-    assert refusals(WEIGHTED, {PATH: f"#!/bin/sh\n{line}\n"}) == []
+    scripts = {
+        PATH: f"#!/bin/sh\n{line}\n",
+        "/etc/init.d/keepalived": "#!/bin/sh\ntest $1 = stop && pkill keepalived\n",
+    }
+
+    assert refusals(WEIGHTED, scripts) == []
 
 
 def test_weighted_check_that_stops_keepalived_becomes_required():
@@ -71,7 +77,7 @@ def test_weighted_check_that_stops_keepalived_becomes_required():
     "text",
     [
         instance(f'notify_fault "/bin/bash {PATH} fault"'),
-        instance('notify_backup "/opt/outer.sh"'),
+        instance('notify_backup "/usr/bin/outer"'),
         instance('notify_backup "/bin/systemctl stop keepalived"'),
         instance() + "virtual_server 203.0.113.10 3306 {\nreal_server 10.0.0.1 3306 {\n"
         f"notify_down {PATH}\n}}\n}}",
@@ -81,7 +87,7 @@ def test_weighted_check_that_stops_keepalived_becomes_required():
 def test_any_other_script_that_stops_keepalived_is_refused(text):
     scripts = {
         PATH: "#!/bin/sh\npkill keepalived\n",
-        "/opt/outer.sh": f"#!/bin/sh\n/opt/outer.sh again\n. {PATH}\n",
+        "/usr/bin/outer": f"#!/bin/sh\n/usr/bin/outer again\n. {PATH}\n",
     }
 
     (refusal,) = refusals(text, scripts)

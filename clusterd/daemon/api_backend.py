@@ -172,6 +172,7 @@ class DaemonBackend:
             links=links,
             certificates=ends,
             dampened=engine.machine.dampened,
+            findings=engine.findings.current,
         )
 
     def remote_name(self) -> NodeName | None:

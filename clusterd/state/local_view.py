@@ -15,6 +15,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.tiebreaker import TiebreakerReport
 from clusterd.safety.pair_mode import TABLE, Mode, Way
 from clusterd.safety.timing import REMOTE
+from clusterd.state.findings import Finding
 from clusterd.state.replicated import Replicated
 
 REACHABLE_WITHIN = 1.0
@@ -239,6 +240,8 @@ class LocalView:
     """The private state in which this node manages resources without quorum."""
     has_former_voters: bool = False
     """Raft has not yet dropped a vote that was removed from `voters`."""
+    findings: tuple[Finding, ...] = ()
+    """What this node now sees on its host; the log may not have it yet."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

@@ -52,6 +52,7 @@ from clusterd.views.failures import (
     restart_loops,
 )
 from clusterd.views.fencing import fencing_problems
+from clusterd.views.findings import finding_problems, own_finding_problems
 from clusterd.views.lease_end import observed_state, still_running
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
@@ -137,6 +138,7 @@ def problems(
     found += self_reset_problems(state, protection)
     found += fencing_problems(state)
     found += [*balancer_problems(state), *disk_problems(state)]
+    found += finding_problems(state, local)
     if local.is_last_known:  # The suggested commands need quorum.
         found = [
             {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
@@ -146,6 +148,7 @@ def problems(
         *_quorum_problems(state, local),
         *survivor_problems(state, local),
         *_unreleased(state, local),
+        *own_finding_problems(local),
         *found,
         *tiebreaker_problems(state, local),
     ]

@@ -51,7 +51,7 @@ def as_remote_status(
             disks.SUBJECT,
             disks.RUN_SUBJECT,
         }
-        own.update(local.unreleased)
+        own.update(local.unreleased, (each.what for each in local.findings))
         own.update(name for top in tops if top for name in names_within(top))
         problems = [
             *_connection_problems(local),

@@ -14,6 +14,7 @@ from clusterd.agents.invocation import agent_input
 from clusterd.daemon.engine.agent_calls import AgentCalls
 from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
+from clusterd.daemon.engine.finding_reporter import FindingReporter
 from clusterd.daemon.engine.lease_relay import LeaseRelay
 from clusterd.daemon.engine.member_addresses import MemberAddresses
 from clusterd.daemon.engine.reset_reason import record_reset
@@ -125,6 +126,7 @@ class BaseEngine(ABC, Generic[M_co]):
         )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        self.findings = FindingReporter(identity.name, self.state, self.propose, log)
         self.calls = PeerDispatcher(self, log)
         self.overrides = AddressOverrides(paths.address_overrides)
         self.logged_addresses: Mapping[NodeName, str] = {}

@@ -68,6 +68,7 @@ class Membership(ABC, Generic[E_co]):
         self._spawn(self.certificates.renew_periodically(engine.state))
         self._spawn(watch_expiry(engine, paths, self.certificates, log))
         self._spawn(_watch_disk_space(engine, paths, log))
+        self._spawn(engine.findings.run())
         self._spawn(end_shutdown_standby(engine, paths.run))
         self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
 

@@ -8,7 +8,7 @@ node has a unit or a script.
 import re
 from collections.abc import Iterator, Mapping
 
-from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
+from clusterd.model.agent import RELOAD, AgentMetadata, AgentName, OperationAdvice
 from clusterd.model.result import ExitCode
 
 ENVIRONMENT: Mapping[str, str] = {
@@ -42,7 +42,7 @@ _FIELD = re.compile(r"#\s*([A-Za-z-]+):[ \t]*(.*)")
 
 def argument(operation: str) -> str:
     """Return the script argument for an operation."""
-    return "status" if operation == "monitor" else operation
+    return {"monitor": "status", RELOAD: "reload"}.get(operation, operation)
 
 
 def to_ocf_code(operation: str, status: int) -> ExitCode:

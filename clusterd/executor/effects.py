@@ -89,10 +89,20 @@ class Report:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Repaired:
+    """A resource was put back in place, after its monitor had found `cause`."""
+
+    instance: InstanceName
+    cause: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
     """Write a note to the daemon's log."""
 
     note: Note
 
 
-Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch | Report | LogNote
+Effect: TypeAlias = (
+    RunAgent | KillAgent | CollectedAgent | Unwatch | Report | Repaired | LogNote
+)

@@ -64,6 +64,8 @@ class Job:
     """How many times the run missed its `not_after` time."""
     ready_at: float = 0.0
     boot: str | None = None
+    repairs: Operation | None = None
+    """The monitor whose failure this start answers; its result is not reported."""
 
     def delayed(self) -> "Job | None":
         """Return the job for one more try; None after `DELAYS_MAX`."""

@@ -9,6 +9,7 @@ runner itself restarts. No run times out while the runner is lost or silent: it 
 still be executed after it was given up.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import assert_never
 
@@ -19,6 +20,7 @@ from clusterd.executor.effects import (
     Effect,
     KillAgent,
     LogNote,
+    Repaired,
     Report,
     Unwatch,
 )
@@ -45,6 +47,7 @@ from clusterd.executor.job import (
 )
 from clusterd.executor.queue import ConcurrencyLimit, QueueTimers, ResourceQueue
 from clusterd.executor.recurring import Recurrence, initial_delay
+from clusterd.executor.repairs import REPAIR_DELAY, Repairs, repair_operation
 from clusterd.executor.reports import UncommittedResults
 from clusterd.executor.results import (
     annotate_forced_stop,
@@ -67,10 +70,16 @@ class ExecutorMachine:
 
     `force_stops`: after a failed stop, kill the resource and retry the stop once.
     `cores`: the number of CPUs, for the default of `node-action-limit`.
+    `may_repair`: whether the resource of this monitor may be repaired now (`repairs`).
     """
 
     def __init__(
-        self, node: NodeName, *, force_stops: bool = True, cores: int = 16
+        self,
+        node: NodeName,
+        *,
+        force_stops: bool = True,
+        cores: int = 16,
+        may_repair: Callable[[Operation], bool] = lambda _: False,
     ) -> None:
         self._node, self._force_stops = node, force_stops
         self._start = ""
@@ -88,6 +97,7 @@ class ExecutorMachine:
         self._limit = ConcurrencyLimit(cores)
         self._parameters = ActiveParameters()
         self._hung_agents = HungAgents()
+        self._repairs = Repairs(may_repair)
         self._reports = UncommittedResults()
         self._known = BoundedSet(_KNOWN_MAX)
         self._abandoned = BoundedSet(_KNOWN_MAX)
@@ -168,6 +178,7 @@ class ExecutorMachine:
     ) -> None:
         queue = self._queue_for(runner_instance(operation))
         if operation.operation in CHANGES:
+            self._repairs.forget(operation.instance)
             for key in queue.recurring_keys():
                 self._end_recurring(queue, key)
         if operation.operation in DEACTIVATING:
@@ -289,8 +300,10 @@ class ExecutorMachine:
         self._finish_run(job.run)
         if job.recurrence is not None:
             job.recurrence.reschedule(now, at_once=True)
-            return
-        self._report_lost(job, now)
+        elif job.repairs is not None:
+            self._check_repair(queue, now)
+        else:
+            self._report_lost(job, now)
 
     def _report_lost(self, job: Job, now: float) -> None:
         why = "the process that runs resource agents restarted during the operation"
@@ -315,6 +328,10 @@ class ExecutorMachine:
         self._hung_agents.record_exit(job, exited)
         self._finish_run(job.run)
         queue.running = None
+        if job.repairs is not None:
+            self._effects.append(CollectedAgent(run=exited.run))
+            self._check_repair(queue, now)
+            return
         if not exited.was_started and (again := job.delayed()):
             self._effects.append(CollectedAgent(run=exited.run))
             self._start_job(queue, again, now)
@@ -343,10 +360,34 @@ class ExecutorMachine:
         queue.add_first(replace(job, run=f"{job.run}!", forced_by=why))
 
     def _handle_result(self, job: Job, result: OperationResult, now: float) -> None:
-        if job.recurrence is None:
+        if job.repairs is not None:
+            self._check_repair(self._queue_for(result.instance), now)
+        elif job.recurrence is None:
             self._report(result, job.runs, now)
-        elif job.recurrence.record_result(result, now):
-            self._report(result, (), now)
+        elif self._repairs.attempt(job.recurrence.operation, result, now):
+            self._begin_repair(job.recurrence, now)
+        else:
+            result, cause = self._repairs.finish(result)
+            if cause:
+                self._effects.append(Repaired(instance=result.instance, cause=cause))
+            if job.recurrence.record_result(result, now):
+                self._report(result, (), now)
+
+    def _begin_repair(self, recurrence: Recurrence, now: float) -> None:
+        monitor = recurrence.operation
+        recurrence.reschedule(now)
+        job = Job(
+            run=self._run_name(monitor.operation_id),
+            operation=repair_operation(monitor),
+            ready_at=now + REPAIR_DELAY,
+            repairs=monitor,
+        )
+        self._queue_for(monitor.instance).add_first(job)
+
+    def _check_repair(self, queue: ResourceQueue, now: float) -> None:
+        """Let a monitor judge a repair, unless a change has ended the monitors."""
+        if (monitor := queue.monitor()) is not None:
+            queue.trigger(monitor, now)
 
     def _handle_event(self, noticed: Noticed, now: float) -> None:
         queue = self._queue_for(noticed.instance)
@@ -394,6 +435,9 @@ class ExecutorMachine:
             if self._limit.must_wait(queue, job):
                 return
             queue.pop()
+            if job.repairs is not None and not self._repairs.is_allowed(job.repairs):
+                self._check_repair(queue, now)
+                continue
             if self._was_lost(job):
                 self._report_lost(job, now)
                 continue
@@ -453,7 +497,8 @@ class ExecutorMachine:
 
     def _request_run(self, job: Job) -> None:
         operation = self._parameters.apply_to(job.operation)
-        self._parameters.record(operation)
+        if job.repairs is None:
+            self._parameters.record(operation)
         self._effects.append(job.run_effect(operation, self._node))
 
     def _report(

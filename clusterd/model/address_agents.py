@@ -1,8 +1,9 @@
-"""List the resource agents that manage an IP address, and their address parameters."""
+"""List the resource agents that manage an IP address or a route."""
 
 from collections.abc import Mapping
 from ipaddress import IPv6Address
 
+ROUTE_AGENT = ("heartbeat", "Route")
 _THIRD_PARTY_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 
 
@@ -14,6 +15,12 @@ def address_parameter(provider: str, agent_type: str) -> str:
     if (provider, agent_type) == ("clusterd", "VIP"):
         return "ip"
     return _THIRD_PARTY_PARAMETERS.get(agent_type, "")
+
+
+def is_network_agent(provider: str, agent_type: str) -> bool:
+    """Tell whether the agent's start only adds an address or a route."""
+    is_route = (provider, agent_type) == ROUTE_AGENT
+    return is_route or bool(address_parameter(provider, agent_type))
 
 
 def with_scoped_address(params: Mapping[str, str]) -> Mapping[str, str]:

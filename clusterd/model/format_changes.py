@@ -131,3 +131,13 @@ clusters of the same name destroyed each other's rounds."""
 STALLED_PEER_FORMAT = 5
 """A node of a pair treats a peer with which it cannot commit as lost. Before, it did
 not; if only one of the two did, that one would always win."""
+
+REPAIR_REPORT_FORMAT = 5
+"""The history records that a node put back an address or a route. Before, only the
+node's own log does."""
+
+FREEZE_FAILURE_FORMAT = 5
+"""A monitor that fails just after a thaw is not counted. Before, it was."""
+
+UNIT_RELOAD_FORMAT = 5
+"""A systemd unit can be reloaded. Before, such a request was refused."""

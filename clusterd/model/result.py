@@ -84,7 +84,8 @@ class OperationResult:
     that the node still sees. None: it has not checked (log format 4)."""
     after_kill: bool = False
     """The cluster had killed the resource before this operation: it is a forced stop,
-    or a probe whose failure is not counted (log format 4)."""
+    or a probe whose failure is not counted (log format 4). A recurring monitor has it
+    just after a freeze (log format 5)."""
 
     @property
     def is_probe(self) -> bool:

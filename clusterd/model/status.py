@@ -169,6 +169,12 @@ class Operation:
         return {name: self.meta[name] for name in _CLONE_META if name in self.meta}
 
     @property
+    def resource_meta(self) -> dict[str, str]:
+        """The meta attributes without those that belong to this one operation."""
+        own = ("name", "on_fail", "start_delay", "interval", "timeout")
+        return {name: value for name, value in self.meta.items() if name not in own}
+
+    @property
     def identity(self) -> dict[str, str]:
         """The meta attributes by which an agent tells unique clone instances apart."""
         if self.meta.get("globally_unique") != "true":

@@ -21,13 +21,16 @@ from clusterd.executor.inputs import (
 )
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.executor.machine import ExecutorMachine
+from clusterd.executor.reports import logged_id
 from clusterd.executor.results import result_without_agent
 from clusterd.membership.renewals import Renewals
 from clusterd.model.exclusive import release_of, release_setting
 from clusterd.model.format_changes import (
+    FREEZE_FAILURE_FORMAT,
     MONITOR_EVIDENCE_FORMAT,
     OBSERVED_STOPS_FORMAT,
     RECORDED_KILLS_FORMAT,
+    REPAIR_REPORT_FORMAT,
     THAW_REPORT_FORMAT,
 )
 from clusterd.model.helper import Helper
@@ -55,11 +58,16 @@ from clusterd.node.operations import OperationInbox
 from clusterd.node.reset_reports import ResetReports
 from clusterd.node.secret_gate import SecretGate
 from clusterd.node.settings import NodeSettings
+from clusterd.node.supervisor import restartable_primitive
 from clusterd.safety.lease import Voters
-from clusterd.state.command import Command, ReportThaw
+from clusterd.state.command import Command, ReportRepair, ReportThaw
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import Presence, presence
+
+THAW_GRACE = 5.0
+"""Seconds after a thaw in which the freeze is blamed for a failed monitor."""
 
 RunnerInput: TypeAlias = AgentExited | Noticed | RunnerAttached | RunnerLost
 GuardInput: TypeAlias = (
@@ -88,7 +96,9 @@ class ResourceHost:
         self._renewals = renewals
         self._state = state
         self._submit_result = submit_result
-        self._executor = ExecutorMachine(settings.name, cores=settings.cores)
+        self._executor = ExecutorMachine(
+            settings.name, cores=settings.cores, may_repair=self._may_repair
+        )
         self.operations = OperationInbox(settings.name)
         self._deleted = DeletedResources(settings.name)
         self._files = FileGate()
@@ -96,7 +106,9 @@ class ResourceHost:
         self.lease = LeaseHolder(settings.name, settings.timing, now)
         self._paused: frozenset[ResourceName] = frozenset()
         self._frozen_at: float | None = None
-        self._thaw: ReportThaw | None = None
+        self._thawed_at = -inf
+        self._events: list[Command] = []
+        """The history entries to propose."""
         self._reset_reports = ResetReports(settings.name)
         self._executor_at: float | None = None
         self._runner = RunnerWatch(now)
@@ -200,14 +212,16 @@ class ResourceHost:
                 text = f"stopping the resources that were frozen for {lasted:.1f} s"
             elif self._paused and self._state().format >= THAW_REPORT_FORMAT:
                 wall = self.operations.correct_wall_time(self._wall)
-                self._thaw = ReportThaw(node=self._name, seconds=lasted, wall=wall)
+                thaw = ReportThaw(node=self._name, seconds=lasted, wall=wall)
+                self._events.append(thaw)
+                self._thawed_at = self._now
         return [LogNote(note=Note(name=name, level=Level.WARNING, text=text))]
 
     def take_reports(self) -> list[Command]:
         """Return, once, the commands to propose after `renew_lease`."""
-        thaw, self._thaw = self._thaw, None
+        events, self._events = self._events, []
         reports = self._reset_reports.take(self._state(), self.lease, self._now)
-        return [*reports, thaw] if thaw else reports
+        return [*reports, *events]
 
     def _check_helpers(self) -> list[Effect]:
         """Report overdue helpers; give up the session if nothing can be executed.
@@ -319,6 +333,8 @@ class ResourceHost:
                 case executor_effects.Report(result=result):
                     self._deleted.on_result(result)
                     self._report(result)
+                case executor_effects.Repaired():
+                    effects.append(self._report_repair(each))
                 case executor_effects.LogNote(note=note):
                     effects.append(LogNote(note=note))
                 case executor_effects.RunAgent():
@@ -327,6 +343,43 @@ class ResourceHost:
                 case _:
                     effects.append(each)
         return effects
+
+    def _may_repair(self, monitor: Operation) -> bool:
+        """Tell whether the log has the resource running here, under a valid lease."""
+        state, name = self._state(), history_name(monitor.instance)
+        history, member = state.status.of(self._name, name), state.member(self._name)
+        if history is None or member is None or history.pending:
+            return False
+        ordered = {each.operation_id for each in history.recurring.values()}
+        return (
+            self.lease.may_start(self._now)
+            and self._is_runner_admitted(state)
+            and presence(history, member) is Presence.ACTIVE
+            and logged_id(monitor.operation_id) in ordered
+            and restartable_primitive(state, self._name, name) is not None
+        )
+
+    def _report_repair(self, repaired: executor_effects.Repaired) -> Effect:
+        if self._state().format >= REPAIR_REPORT_FORMAT:
+            report = ReportRepair(
+                node=self._name,
+                instance=repaired.instance,
+                cause=repaired.cause,
+                wall=self.operations.correct_wall_time(self._wall),
+            )
+            self._events.append(report)
+        text = f"{repaired.instance} was put back: {repaired.cause}"
+        return LogNote(note=Note(name="repaired", level=Level.WARNING, text=text))
+
+    def _is_caused_by_freeze(self, result: OperationResult) -> bool:
+        """Tell whether a service may have died of a freeze, as by `WatchdogSec=`."""
+        return (
+            self._now < self._thawed_at + THAW_GRACE
+            and bool(result.interval)
+            and result.is_failure
+            and self.lease.is_leased(result.instance)
+            and self._state().format >= FREEZE_FAILURE_FORMAT
+        )
 
     def _report(self, result: OperationResult) -> None:
         if self._is_caused_by_reboot(result):
@@ -348,6 +401,8 @@ class ResourceHost:
             result = replace(result, leftovers=None)
         if state.format < RECORDED_KILLS_FORMAT:
             result = replace(result, after_kill=False)
+        if self._is_caused_by_freeze(result):
+            result = replace(result, after_kill=True)
         result = fail_unleased_address(state, result)
         self._submit_result(result, self._now, self._executor.active_count)
 

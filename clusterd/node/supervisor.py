@@ -34,9 +34,6 @@ LONGEST_PAUSE = 60.0
 STREAK_TIMEOUT = 600.0
 """Seconds without a restart after which the pause starts again at `FIRST_PAUSE`."""
 
-_OPERATION_META = ("name", "on_fail", "start_delay", "interval", "timeout")
-"""Meta attributes that belong to one operation and not to the resource."""
-
 
 @dataclass(frozen=True, slots=True)
 class Restarted:
@@ -223,7 +220,7 @@ class LocalSupervisor:
             return None
         started = history.started
         is_running = history.needs_probe or (is_active(history) and not history.pending)
-        primitive = _restartable_primitive(view, self._node, name)
+        primitive = restartable_primitive(view, self._node, name)
         if started.exclusive or release_of(view.configuration, name) is not None:
             # The stop of a file system would kill the resources that use it.
             is_storage = held_resources(view, self._node).get(name) is Release.FENCE
@@ -252,7 +249,7 @@ class LocalSupervisor:
             timeout=longest_timeout(defaults, primitive, action),
             start_delay=0.0,
             expected=0,
-            meta={k: v for k, v in started.meta.items() if k not in _OPERATION_META},
+            meta=started.resource_meta,
         )
 
     def _local_id(self, operation: Operation) -> str:
@@ -260,7 +257,7 @@ class LocalSupervisor:
         return f"{operation.operation_id}~{self._stamp}.{self._serial}"
 
 
-def _restartable_primitive(
+def restartable_primitive(
     view: Replicated, node: NodeName, name: ResourceName
 ) -> Primitive | None:
     """Return the primitive if the cluster would restart it."""

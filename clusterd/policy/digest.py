@@ -14,6 +14,7 @@ from clusterd.model.agent import AgentName
 from clusterd.model.inheritance import DEFAULT_TIMEOUT_MS
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import OperationSpec, Primitive
+from clusterd.model.status import RELOAD_ASKED
 from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.unpack.parameters import parameters
@@ -92,6 +93,8 @@ def is_same(recorded: str, current: str) -> bool:
 
 def is_reloadable(recorded: str, current: str) -> bool:
     """Return whether the digests differ at most in reloadable parameters."""
+    if recorded == RELOAD_ASKED + current:  # Of an agent without such parameters.
+        return True
     before = recorded.partition("/")[2]
     return bool(before) and before == current.partition("/")[2]
 

@@ -27,6 +27,7 @@ from clusterd.state.operations import intend
 from clusterd.state.pair import set_tiebreaker
 from clusterd.state.promotions import track_promotions
 from clusterd.state.rejoins import track_rejoins
+from clusterd.state.repairs import report_repair
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
@@ -143,6 +144,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.release(state, command)
         case commands.ReportThaw():
             return membership.report_thaw(state, command)
+        case commands.ReportRepair():
+            return report_repair(state, command)
         case commands.ReportResetAbility():
             return self_reset.report_ability(state, command)
         case commands.ReportStops():

@@ -510,6 +510,16 @@ class ReportThaw:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportRepair:
+    """Record that `node` has put back an address or a route (format 5)."""
+
+    node: NodeName
+    instance: InstanceName
+    cause: str
+    wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportResetAbility:
     """Record whether the guard of `node` can reset its host (format 5)."""
 
@@ -743,6 +753,7 @@ Command: TypeAlias = (
     | SetSecret
     | ExpireUsers
     | ReportThaw
+    | ReportRepair
     | ReportResetAbility
     | ReportStops
     | ReportReset

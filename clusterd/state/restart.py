@@ -9,9 +9,12 @@ restart therefore completes even if the client disconnects or the node is probed
 """
 
 from dataclasses import replace
+from functools import partial
 
 from clusterd.model.activity import may_be_active
-from clusterd.model.names import history_name
+from clusterd.model.agent import Standard
+from clusterd.model.format_changes import UNIT_RELOAD_FORMAT
+from clusterd.model.names import ResourceName, history_name
 from clusterd.model.result import OperationResult
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED, NodeHistory
 from clusterd.state.activity import is_active
@@ -29,8 +32,11 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
     if not names:
         text = f'no resource "{command.resource}"'
         return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
+    is_unit = is_single_unit(state, command.resource)
     history = {
-        key: _mark_outdated(each, state.format, is_reload=command.is_reload)
+        key: _mark_outdated(
+            each, state.format, is_reload=command.is_reload, is_unit=is_unit
+        )
         if history_name(each.instance) in names and command.node in (None, each.node)
         else each
         for key, each in state.status.history.items()
@@ -59,6 +65,18 @@ def can_reload(history: NodeHistory) -> bool:
     return start is not None and "/" in start.digest
 
 
+def is_single_unit(state: Replicated, resource: ResourceName) -> bool:
+    """Tell whether a reload of `resource` is that of one systemd unit.
+
+    A group's units are not reloaded, because some of them may be unable to.
+    """
+    names = parts_of(resource, state)
+    if state.format < UNIT_RELOAD_FORMAT or len(names) != 1:
+        return False
+    primitive = state.configuration.primitive(*names)
+    return primitive is not None and primitive.agent.standard == Standard.SYSTEMD.value
+
+
 def keep_request(history: NodeHistory, probe: OperationResult) -> OperationResult:
     """Return the result of a probe, with the mark of a request that is still open."""
     digest = history.started.digest if history.started else ""
@@ -66,32 +84,32 @@ def keep_request(history: NodeHistory, probe: OperationResult) -> OperationResul
 
 
 def _mark_outdated(
-    history: NodeHistory, log_format: int, *, is_reload: bool
+    history: NodeHistory, log_format: int, *, is_reload: bool, is_unit: bool
 ) -> NodeHistory:
     """Invalidate the recorded digests; the resource still counts as running."""
+    mark = partial(_marked, is_reload=is_reload, is_unit=is_unit)
     started = history.started
     if log_format >= FORMAT_3 and started is not None and may_be_active(history):
         # Only this digest outlasts a probe, which may already be due.
-        if is_reload and "/" not in started.digest:
+        if is_reload and not is_unit and "/" not in started.digest:
             return history
-        digest = _marked(started.digest, is_reload=is_reload)
+        digest = mark(started.digest)
         history = replace(history, started=replace(started, digest=digest))
-    if not is_active(history) or (is_reload and not can_reload(history)):
+    if not is_active(history) or (
+        is_reload and not is_unit and not can_reload(history)
+    ):
         return history
+    last, start = history.last, history.last_start
     return replace(
         history,
-        last=_with_restart_digest(history.last, is_reload=is_reload),
-        last_start=_with_restart_digest(history.last_start, is_reload=is_reload),
+        last=last and replace(last, digest=mark(last.digest)),
+        last_start=start and replace(start, digest=mark(start.digest)),
     )
 
 
-def _with_restart_digest(
-    result: OperationResult | None, *, is_reload: bool
-) -> OperationResult | None:
-    if result is None:
-        return None
-    return replace(result, digest=_marked(result.digest, is_reload=is_reload))
-
-
-def _marked(digest: str, *, is_reload: bool) -> str:
-    return RELOAD_ASKED + digest.partition("/")[2] if is_reload else RESTART_ASKED
+def _marked(digest: str, *, is_reload: bool, is_unit: bool) -> str:
+    """Return the mark; a reload keeps the part of the digest that needs a restart."""
+    if not is_reload:
+        return RESTART_ASKED
+    whole, _, half = digest.partition("/")
+    return RELOAD_ASKED + (half or whole if is_unit else half)

@@ -274,8 +274,8 @@ def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
 
 
 def _is_found_killed(result: OperationResult | None) -> bool:
-    """Tell whether a probe failed on what the cluster itself had killed."""
-    return result is not None and result.is_probe and result.after_kill
+    """Tell whether a monitor failed on what the cluster itself had killed or frozen."""
+    return result is not None and result.operation == "monitor" and result.after_kill
 
 
 def _counts_as_failure(result: OperationResult) -> bool:
@@ -393,6 +393,8 @@ def _append_result(
             why = "it was killed or its node was reset"
             if state.format >= FAILED_STOP_FORMAT:
                 why = "it follows a kill, a reset or a failed stop"
+            if result.interval:
+                why = "the resource had just been frozen"
             cause += f"; not counted, because {why}"
     operation = "reload" if kind == "reloaded" else result.operation
     pending = _pending(history, result)

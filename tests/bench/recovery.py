@@ -8,15 +8,13 @@ from collections.abc import Callable
 from statistics import median
 
 from scripts.lab.cluster import Cluster
-from scripts.lab.host import Host, LabError
+from scripts.lab.host import Host
 from scripts.lab.testbed import BALANCER, CONTROL_PLANE
-from scripts.lab.topology import VIP, lab
+from scripts.lab.topology import lab
 from tests.lab import galera
 
 FAULTS = 20
 TIMEOUT = 60.0
-DETECTION_TIMEOUT = 5.0
-"""Seconds after which a fault counts as undetected."""
 
 
 def main() -> None:
@@ -37,7 +35,6 @@ def _faults(cluster: Cluster) -> None:
     for name, resource, fault in (
         ("HAProxy killed", f"{BALANCER}-haproxy", _kill("haproxy -W")),
         ("API killed", "api", _kill("/srv/api/server.py")),
-        ("address removed", BALANCER, _remove_address),
     ):
         times = [_time_fault_on_holder(cluster, resource, fault) for _ in range(FAULTS)]
         _report(name, times)
@@ -85,11 +82,7 @@ def _time_fault(
     resource: str,
     end: str,
 ) -> tuple[float, float]:
-    """Inject a fault; return the seconds until the `failed` and `end` events.
-
-    An address that is removed during a renewal is restored at once and no failure is
-    recorded. In that case, inject the fault again.
-    """
+    """Inject a fault; return the seconds until the `failed` and `end` events."""
     command = fault(victim)
     # Take the time in the shell: entering the host takes longer than detection.
     began = float(victim.run(["sh", "-c", f"date +%s.%N; {command}"]).stdout)
@@ -101,13 +94,6 @@ def _time_fault(
                 seen.setdefault(each["kind"], each["at_wall"] - began)
         return end in seen
 
-    def is_detected() -> bool:
-        return is_recovered() or "failed" in seen
-
-    try:
-        cluster.wait(f"the failure of {resource}", is_detected, DETECTION_TIMEOUT)
-    except LabError:
-        return _time_fault(cluster, victim, fault, resource, end)
     cluster.wait(f"{resource} is back", is_recovered, TIMEOUT)
     return seen["failed"], seen[end]
 
@@ -119,10 +105,6 @@ def _kill(pattern: str) -> Callable[[Host], str]:
         return f"kill -9 {min(node.pids(pattern))}"
 
     return command
-
-
-def _remove_address(_: Host) -> str:
-    return f"ip address del {VIP}/24 dev eth0"
 
 
 def _configure(cluster: Cluster, text: str) -> None:

@@ -60,7 +60,7 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
-from clusterd.state.restart import can_reload
+from clusterd.state.restart import can_reload, is_single_unit
 from clusterd.views.agents import agent_document
 from clusterd.views.load_balancers import describe_wait
 from clusterd.views.promotion import score_obstacle
@@ -538,7 +538,9 @@ def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
     """Raise RequestRefusedError if no agent of the resource supports reload."""
     names = parts_of(resource, state)
     known = state.status.history.values()
-    if any(history_name(e.instance) in names and can_reload(e) for e in known):
+    if is_single_unit(state, resource) or any(
+        history_name(e.instance) in names and can_reload(e) for e in known
+    ):
         return
     text = f"the agent of {resource} does not support reload"
     hint = f"clusterctl resource restart {resource}"

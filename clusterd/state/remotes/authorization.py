@@ -10,6 +10,7 @@ from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
 from clusterd.model.format_changes import (
     OBSERVED_STOPS_FORMAT,
     RECORDED_KILLS_FORMAT,
+    REPAIR_REPORT_FORMAT,
     SELF_RESET_FORMAT,
 )
 from clusterd.model.membership import Member
@@ -29,6 +30,7 @@ from clusterd.state.command import (
     Command,
     Record,
     RemoveMember,
+    ReportRepair,
     ReportReset,
     ReportResetAbility,
     ReportStops,
@@ -80,8 +82,24 @@ def authorize(
             names = tuple(_printable(each, NAME_MAX) for each in names[:RESULTS_MAX])
             at = _bounded_time(command.wall)
             return ReportReset(node=member.name, resources=names, wall=at)
+        case ReportRepair(node=member.name) if state.format >= REPAIR_REPORT_FORMAT:
+            return _authorize_repair(state, command, wall)
         case _:
             return _forbidden(member, "change the cluster or another node")
+
+
+def _authorize_repair(
+    state: Replicated, claimed: ReportRepair, wall: float
+) -> ReportRepair | Accepted:
+    history = state.status.of(claimed.node, history_name(claimed.instance))
+    if history is None or not history.recurring:
+        return Accepted(index=state.index)
+    return ReportRepair(
+        node=history.node,
+        instance=history.instance,
+        cause=_printable(claimed.cause),
+        wall=wall,
+    )
 
 
 def _author(member: Member) -> str:

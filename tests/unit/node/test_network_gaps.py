@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import AgentName
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import MemberState
@@ -208,3 +209,19 @@ def test_fencing_that_has_not_reached_its_device_ends_when_the_target_is_back():
 
     assert [e.state for e in world.state(other).fencings] == [FencingState.WITHDRAWN]
     assert world.state(other).member(holder).state is MemberState.ONLINE
+
+
+def test_service_that_dies_of_a_freeze_is_restarted_without_a_fail_count():
+    world, _ = _freezing()
+    (holder,) = world.holders()
+
+    _gap(world, [N1, N2, N3], 20.0)
+    died = AgentExited(run="", status=1)
+    world.computers[holder].faults["vip", "monitor"] = died
+    world.until(lambda: world.computers[holder].runs_of("stop")[1:])
+    world.computers[holder].faults.clear()
+    world.run(5.0)
+
+    (failed,) = (each for each in world.state(N1).history if each.kind == "failed")
+    assert "had just been frozen" in failed.cause
+    assert (world.holders(), world.state(N1).status.fail_counts) == ([holder], ())

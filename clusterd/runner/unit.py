@@ -25,6 +25,7 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
 from clusterd.host.cgroups import is_populated, kill_cgroup, signal_cgroup
+from clusterd.host.clock import wall_time
 from clusterd.host.unit_drop_ins import (
     DAEMON_UNIT,
     drop_in_text,
@@ -41,6 +42,7 @@ from clusterd.runner.unit_errors import (
 )
 from clusterd.runner.unit_evidence import observe
 from clusterd.runner.unit_family import CLUSTER_UNITS, DOWN, UP, Family, Unit
+from clusterd.runner.unit_journal import with_last_message
 from clusterd.runner.unit_stop import (
     ServiceStop,
     forget_stop,
@@ -153,6 +155,7 @@ class _Resource:
         self._script = script
         self._lease = UnitLease(name)
         self._family = Family(bus, unit, is_exclusive=_is_exclusive())
+        self._began_wall = wall_time()
 
     def status(self) -> int:
         """Report the state; put an exclusive unit that runs under the lease."""
@@ -209,7 +212,9 @@ class _Resource:
             return code
         health, reason = self._health()
         if health != RUNNING:
-            return _fail(f"the unit did not stay running after its start: {reason}")
+            return self._fail_with_message(
+                f"the unit did not stay running after its start: {reason}"
+            )
         self._restart_failed_triggers(".timer", ".path")
         self._watch()
         return DONE
@@ -258,10 +263,23 @@ class _Resource:
             self._enforce()
         if self._script:
             return _run_script(self._script, "reload")
+        if not self._unit.get("CanReload"):
+            return _fail(f"{self._name} has no ExecReload=; restart the resource")
         result = self._bus.job("ReloadUnit", self._name)
         if result == "done":
             return DONE
-        return _fail(f"{self._name}: reload job failed with result `{result}`")
+        return self._fail_with_message(
+            f"{self._name}: reload job failed with result `{result}`"
+        )
+
+    def _fail_with_message(self, reason: str) -> int:
+        """Fail with what the unit or its workers have logged during this action."""
+        names = [each.name for each in (self._unit, *self._family.started)]
+        try:
+            seconds = self._bus.seconds_left() / 2
+        except TimeoutError:
+            return _fail(reason)
+        return _fail(with_last_message(reason, names, self._began_wall, seconds))
 
     def _checked_stops(
         self, units: Sequence[Unit], facts: UnitFacts
@@ -415,7 +433,9 @@ class _Resource:
         elif (result := self._bus.job("StartUnit", self._name)) == "done":
             code = DONE
         else:
-            code = _fail(f"{self._name}: start job failed with result `{result}`")
+            code = self._fail_with_message(
+                f"{self._name}: start job failed with result `{result}`"
+            )
         if code == DONE:
             for each in self._family.started:  # They need not be ordered before it.
                 each.await_job()

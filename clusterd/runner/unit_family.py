@@ -138,7 +138,13 @@ class Unit:
         summary, result = f"{self.name} is {self.state}", self.specific("Result")
         if self.kind != "service" or result in (None, "", "success"):
             return summary
-        return f"{summary} ({result}, exit status {self.specific('ExecMainStatus')})"
+        status = f"exit status {self.specific('ExecMainStatus')}"
+        if result == "exit-code" and not self.specific("ExecMainStatus"):
+            for each in self.results(*START_COMMANDS, *STOP_COMMANDS):
+                if each.code == os.CLD_EXITED and not each.has_succeeded:
+                    status = f"exit status {each.status} of {each.setting}="
+                    break
+        return f"{summary} ({result}, {status})"
 
     @cached_property
     def is_wrapper(self) -> bool:

@@ -30,6 +30,9 @@ from clusterd.host.unit_files import drop_in_directory, real_name
 REPEATED_STOP_PREFIX = "clusterd-stop-"
 """Names the transient units in which stop commands are repeated."""
 
+STARTED_UNITS = Path("/run/systemd/units")
+"""systemd keeps a link `invocation:UNIT` here while a unit with commands is started."""
+
 _BLOCK_FILE = "clusterd-called-off-its-start"
 _ARMED_FILE = "clusterd-starts-it"
 _RECORD_FILE = "clusterd-record.json"
@@ -235,6 +238,16 @@ def unit_of(argv: Sequence[str], environment: Mapping[str, str]) -> str:
     if environment.get("OCF_RESOURCE_TYPE") == _UNIT_AGENT:
         return full_name(environment.get("OCF_RESKEY_unit", "")) or ""
     return ""
+
+
+def started_units() -> frozenset[str]:
+    """Return the started services, sockets, mounts and scopes; none without systemd."""
+    try:
+        entries = os.listdir(STARTED_UNITS)  # noqa: PTH208  # Twice per start.
+    except OSError:
+        return frozenset()
+    parts = (each.partition(":") for each in entries)
+    return frozenset(unit for kind, _, unit in parts if kind == "invocation")
 
 
 def recorded_units() -> Iterator[str]:

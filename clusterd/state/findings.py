@@ -59,6 +59,15 @@ def reported_findings(state: Replicated) -> Iterator[tuple[NodeName, Finding]]:
             yield from ((each.node, found) for found in _decode(each.value))
 
 
+def findings_by_source(state: Replicated, node: NodeName) -> dict[str, list[Finding]]:
+    """Return the findings of one node that the log has."""
+    return {
+        each.name.removeprefix(PREFIX): list(_decode(each.value))
+        for each in state.status.attributes_on(node)
+        if _holds_findings(each) and each.value
+    }
+
+
 def _holds_findings(attribute: NodeAttribute) -> bool:
     return attribute.name.startswith(PREFIX) and attribute.kind is AttributeKind.PRIVATE
 

@@ -70,7 +70,7 @@ from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 from clusterd.views.self_reset import self_reset_problems
-from clusterd.views.stops import leftover_problems, override_hint
+from clusterd.views.stops import override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 _LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
@@ -115,7 +115,6 @@ def problems(
         *restart_loops(state),
         *_resources(shown, resources, failed),
         *removed_problems(state),
-        *leftover_problems(state),
         *_refused_reloads(state),
         *_failed_notifications(state),
     ]

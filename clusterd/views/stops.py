@@ -1,14 +1,9 @@
-"""Advice on stops that have failed, and warnings of those that left an address."""
+"""Advice on stops that have failed."""
 
-from collections.abc import Iterator
-
-from clusterd.model.activity import may_be_active
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
-from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.state.documents import ProblemDocument
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.state.failed_stops import is_remembered, unconfirmed_stops
 from clusterd.state.replicated import Replicated
-from clusterd.views.problem_document import problem
 
 
 def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
@@ -22,23 +17,3 @@ def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
             f" the upgrade, and run: {step}"
         )
     return f"if you have stopped it by hand: {step}"
-
-
-def leftover_problems(state: Replicated) -> Iterator[ProblemDocument]:
-    """Yield a warning for each successful stop after which an address was still up."""
-    for history in state.status.history.values():
-        stop, node = history.last, history.node
-        if stop is None or not stop.leftovers or may_be_active(history):
-            continue
-        name = history_name(history.instance)
-        if left := [each for each in stop.leftovers if each.startswith("address ")]:
-            yield problem(
-                "stop-left-address",
-                "warning",
-                name,
-                f"the stop of {name} on {node} left {', '.join(left)}",
-                "the address appeared during its start, and may now be on two nodes",
-                f"remove it from {node} if it belongs to {name}, then:"
-                f" clusterctl cleanup {name} --node {node}",
-                stop.finished_wall,
-            )

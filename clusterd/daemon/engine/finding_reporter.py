@@ -9,7 +9,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.state.command import Command, SetAttributes
-from clusterd.state.findings import Finding, findings_change
+from clusterd.state.findings import Finding, findings_by_source, findings_change
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
@@ -37,8 +37,13 @@ class FindingReporter:
 
     @property
     def current(self) -> tuple[Finding, ...]:
-        """The findings of all sources."""
-        return tuple(each for found in self._by_source.values() for each in found)
+        """The findings of all sources; the log's, until a source has reported."""
+        known = {**findings_by_source(self._state(), self._node), **self._by_source}
+        return tuple(each for found in known.values() for each in found)
+
+    def has(self, source: str) -> bool:
+        """Tell whether `source` has reported; until then, the log's findings stand."""
+        return source in self._by_source
 
     def report(self, source: str, found: Iterable[Finding]) -> None:
         """Replace the findings of `source` with those of its latest observation."""

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Generic, TypeVar
 
 from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.engine.host_observer import HostObserver
 from clusterd.daemon.membership.certificates import CertificateManager, watch_expiry
 from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
 from clusterd.daemon.paths import Paths
@@ -69,6 +70,8 @@ class Membership(ABC, Generic[E_co]):
         self._spawn(watch_expiry(engine, paths, self.certificates, log))
         self._spawn(_watch_disk_space(engine, paths, log))
         self._spawn(engine.findings.run())
+        if not engine.identity.is_witness:
+            self._spawn(HostObserver(engine, paths).run())
         self._spawn(end_shutdown_standby(engine, paths.run))
         self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
 

@@ -6,15 +6,14 @@ A snapshot before a start is compared with one after it. Sources: rtnetlink(7),
 linux/if_addr.h, linux/if_link.h.
 """
 
-import os
 import socket
 import struct
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import dataclass
 
 from clusterd.host.footprints import ADDRESS, LINK, MOUNT, HostObject
-from clusterd.host.units import REPEATED_STOP_PREFIX
+from clusterd.host.units import REPEATED_STOP_PREFIX, started_units
 from clusterd.netlink.addresses import LOOPBACK
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 from clusterd.runner.evidence.storage import Mount, is_host_mount, storage_mounts
@@ -27,8 +26,6 @@ _IFA_ADDRESS, _IFA_LOCAL, _IFA_F_PERMANENT = 1, 2, 0x80
 _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_INFO_KIND = 3, 10, 18, 1
 _RT_SCOPE_LINK = 253
 
-_STARTED_UNITS = "/run/systemd/units"
-"""systemd keeps a link `invocation:UNIT` here for each started unit."""
 _PROCESS_LINKS = ("veth", "tun")
 """Kinds of link that end with a container's namespace or a process's descriptor."""
 
@@ -71,9 +68,6 @@ class _Link:
 
 def take_snapshot() -> Snapshot:
     """Read the current state of the host. Raises OSError."""
-    units: list[str] = []
-    with suppress(OSError):
-        units = os.listdir(_STARTED_UNITS)  # noqa: PTH208  # Twice per start.
     addresses = dict(_addresses())
     return Snapshot(
         mounts=storage_mounts(),
@@ -82,7 +76,7 @@ def take_snapshot() -> Snapshot:
         expiring=frozenset(
             e for e, is_permanent in addresses.items() if not is_permanent
         ),
-        units=frozenset(units),
+        units=started_units(),
     )
 
 
@@ -102,11 +96,8 @@ def changes_since(before: Snapshot) -> Iterator[Change]:
                 else names,
             )
     yield from _network_changes(before, now)
-    for entry in sorted(now.units - before.units):
-        unit = entry.removeprefix("invocation:")
-        if unit.startswith(REPEATED_STOP_PREFIX):
-            continue
-        if unit != entry and unit.endswith(".service"):
+    for unit in sorted(now.units - before.units):
+        if unit.endswith(".service") and not unit.startswith(REPEATED_STOP_PREFIX):
             stem = unit.removesuffix(".service")
             names = frozenset({unit, stem, stem.partition("@")[0]})
             detail = (

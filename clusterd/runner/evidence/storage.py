@@ -7,13 +7,14 @@ block the runner.
 """
 
 import os
-import re
 import stat
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
+
+from clusterd.host.mounts import unescape
 
 _NETWORK_OR_POOL = frozenset(
     {
@@ -25,7 +26,6 @@ _NETWORK_OR_POOL = frozenset(
 """Persistent storage that /proc/filesystems does not list as needing a device."""
 _IMAGES = frozenset({"squashfs", "erofs", "iso9660", "cramfs"})
 """Formats that cannot be written. snapd mounts them at any time."""
-_OCTAL_ESCAPE = re.compile(r"\\([0-7]{3})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,7 @@ def parse_mounts(mountinfo: str) -> tuple[Mount, ...]:
         fstype, source, *_ = tail.split(" ")
         if fstype in types or fstype.startswith("fuseblk."):
             _, _, device, _, point, *_ = head.split(" ")
-            mounts.append(Mount(device, _unescape(point), fstype, _unescape(source)))
+            mounts.append(Mount(device, unescape(point), fstype, unescape(source)))
     return tuple(mounts)
 
 
@@ -83,7 +83,7 @@ def named_storage(words: Collection[str]) -> str:
 def is_host_mount(point: str) -> bool:
     """Return whether the host mounts this by itself: at boot, or on access."""
     lines = _read("/proc/self/mountinfo").splitlines()
-    triggers = (_unescape(e.split(" ")[4]) for e in lines if " - autofs " in e)
+    triggers = (unescape(e.split(" ")[4]) for e in lines if " - autofs " in e)
     return point in _boot_mounts() or any(map(Path(point).is_relative_to, triggers))
 
 
@@ -109,7 +109,7 @@ def _boot_mounts() -> set[str]:
     except OSError:
         return set()
     return {
-        os.path.normpath(_unescape(fields[1]))
+        os.path.normpath(unescape(fields[1]))
         for fields in entries
         if len(fields) >= 4
         and not fields[0].startswith("#")
@@ -126,7 +126,3 @@ def _is_block_device(path: str) -> bool:
 
 def _read(path: str) -> str:
     return Path(path).read_bytes().decode(errors="replace")
-
-
-def _unescape(text: str) -> str:
-    return _OCTAL_ESCAPE.sub(lambda found: chr(int(found[1], 8)), text)

@@ -9,7 +9,8 @@ from clusterd.executor.inputs import AgentExited
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, SetHold
-from clusterd.views.stops import leftover_problems, override_hint
+from clusterd.state.expectations import Trace, expectations
+from clusterd.views.stops import override_hint
 from tests.unit.node.configured import calls, running
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.test_stop_evidence import APP, failed_stop
@@ -82,7 +83,7 @@ def test_hint_before_the_finalization_offers_more_than_a_reboot():
     assert "finalize the upgrade, and run: clusterctl cleanup app --node n1" in hint
 
 
-def test_address_that_outlasts_a_stop_is_a_problem_until_a_cleanup():
+def test_address_that_outlasts_a_stop_is_searched_for_on_the_host():
     world, left = running(CLASS_STOP), "address 192.0.2.7 on eth0"
     stopped = AgentExited(run="", status=0, leftovers=(left,))
     world.computers[N1].faults["app", "stop"] = stopped
@@ -90,9 +91,6 @@ def test_address_that_outlasts_a_stop_is_a_problem_until_a_cleanup():
     world.until(lambda: has_moved(world))
     world.computers[N1].active.clear()
 
-    (found,) = leftover_problems(world.state(N1))
-    world.request(N1, CleanUp())
-    world.run(1)
+    (found,) = expectations(world.state(N1), world.state(N1).member(N1))
 
-    assert found["text"] == f"the stop of app on n1 left {left}"
-    assert not list(leftover_problems(world.state(N1)))
+    assert found.left == (Trace("address", "192.0.2.7", ("eth0",)),)

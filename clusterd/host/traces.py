@@ -1,0 +1,177 @@
+"""Look on this host for the traces of resources (see `state.expectations`).
+
+Only the kernel and the records of the runner and systemd are read. No path of a
+resource is accessed, because a dead NFS server would block.
+"""
+
+import socket
+import struct
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import closing, suppress
+from pathlib import Path
+
+from clusterd.agents.unit_name import template
+from clusterd.host.cgroups import cgroup_members, is_populated
+from clusterd.host.footprints import Footprints
+from clusterd.host.foreign_processes import find_foreign, listeners_of
+from clusterd.host.mounts import mount_points
+from clusterd.host.process import file_name
+from clusterd.host.reserved_addresses import ReservedAddresses
+from clusterd.host.unit_files import real_name
+from clusterd.host.units import STARTED_UNITS, UnitLease, find_cgroups, started_units
+from clusterd.netlink.addresses import (
+    LOOPBACK,
+    AddressManager,
+    family_of,
+    interface_name,
+    packed,
+)
+from clusterd.netlink.messages import NetlinkSocket, parse_attributes
+from clusterd.state.expectations import (
+    ADDRESS,
+    COMMAND,
+    INTERFACE,
+    LISTENER,
+    MOUNT,
+    ROUTE,
+    UNIT,
+    Expectation,
+    Trace,
+)
+
+_LINKED_UNITS = (".service", ".socket", ".mount")
+"""The kinds of unit for which systemd keeps a link in `STARTED_UNITS`."""
+_RTM_GETROUTE, _RTMSG_SIZE = 26, 12
+_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_TABLE = 1, 4, 5, 15
+
+
+class HostTraces:
+    """Implements `node.host_comparison.Host`."""
+
+    def __init__(
+        self, footprints: Footprints, reserved: ReservedAddresses, cgroups: Path | None
+    ) -> None:
+        """`cgroups` is the parent of the resources' cgroups."""
+        self._footprints = footprints
+        self._reserved = reserved
+        self._cgroups = cgroups
+
+    def set_up_by(self, running: Expectation) -> Iterator[Trace]:
+        """Yield what its start added, its worker units and its TCP listeners."""
+        with suppress(OSError):
+            footprint = self._footprints.read(running.instance)
+            for each in footprint.relevant if footprint else ():
+                if each.is_owned:
+                    nic = (each.place,) if each.kind == ADDRESS else ()
+                    yield Trace(each.kind, each.name, nic)
+        groups = [self._cgroups / file_name(running.instance)] if self._cgroups else []
+        for unit in (each.name for each in running.traces if each.kind == UNIT):
+            if facts := UnitLease(unit).facts():
+                yield from (Trace(UNIT, each) for each in facts.running)
+                groups += facts.cgroups
+        if running.is_exclusive:
+            yield from listeners_of(e for g in groups for e in cgroup_members(g))
+
+    def missing(self, traces: Collection[Trace]) -> set[Trace]:
+        """Return those of the running resources' traces that are gone."""
+        others = {each for each in traces if each.kind != UNIT}
+        gone = others - self._objects(others).keys()
+        if len(others) < len(traces) and STARTED_UNITS.is_dir():
+            started = started_units()
+            units = (e for e in traces if e.kind == UNIT and e.name not in started)
+            for each in units:
+                name = real_name(each.name)
+                if name not in started and name.endswith(_LINKED_UNITS):
+                    gone.add(each)
+        return gone
+
+    def found(
+        self, traces: Collection[Trace], units: Collection[str]
+    ) -> Mapping[Trace, str]:
+        """Describe those of the stopped resources' traces that are present."""
+        reserved = self._reserved.read() if traces else set()
+        found = self._objects([e for e in traces if e.name not in reserved])
+        wanted = [each for each in traces if each.kind == UNIT]
+        started = started_units() if wanted else frozenset()
+        programs = {}
+        for each in wanted:
+            facts = UnitLease(each.name).facts()
+            members = facts.units if facts else (real_name(each.name),)
+            if active := _active_unit(members, started, is_recorded=bool(facts)):
+                found[each] = f"systemd unit {active} is active"
+            elif facts:
+                programs[each] = facts.paths
+        processes = [each for each in traces if each.kind in (COMMAND, LISTENER)]
+        if processes or programs:
+            found |= find_foreign(processes, programs, units, self._cgroups)
+        return found
+
+    def _objects(self, traces: Collection[Trace]) -> dict[Trace, str]:
+        by_kind: dict[str, list[Trace]] = {}
+        for each in traces:
+            by_kind.setdefault(each.kind, []).append(each)
+        found = {}
+        if ADDRESS in by_kind:
+            found |= dict(_addresses(by_kind[ADDRESS]))
+        if MOUNT in by_kind:
+            points = mount_points()
+            mounted = (each for each in by_kind[MOUNT] if each.name in points)
+            found |= {each: f"{each.name} is mounted" for each in mounted}
+        if INTERFACE in by_kind:
+            names = {name for _, name in socket.if_nameindex()}
+            existing = (each for each in by_kind[INTERFACE] if each.name in names)
+            found |= {each: f"interface {each.name}" for each in existing}
+        routes = filter(_has_route, by_kind.get(ROUTE, ()))
+        return found | {each: f"route to {each.name}" for each in routes}
+
+
+def _active_unit(
+    members: Collection[str], started: Collection[str], *, is_recorded: bool
+) -> str:
+    """Return a started member; a wrapper without processes proves nothing."""
+    active = sorted(e for e in started if e in members or template(e) in members)
+    if is_recorded and len(members) == 1:
+        return "".join(active[:1])
+    with suppress(OSError):  # The host has no cgroup v2.
+        for each in active:
+            if any(map(is_populated, find_cgroups([each]))):
+                return each
+    return ""
+
+
+def _addresses(traces: Iterable[Trace]) -> Iterator[tuple[Trace, str]]:
+    nics: dict[str, list[str]] = {}
+    with closing(AddressManager()) as addresses:
+        for each in addresses.all():
+            nics.setdefault(each.address.ip, []).append(each.address.nic)
+    for trace in traces:
+        for nic in nics.get(trace.name, ()):
+            # Direct routing keeps a copy on `lo` of every host.
+            wanted = interface_name(trace.details[0])
+            if nic == wanted or (not wanted and nic != LOOPBACK):
+                yield trace, f"address {trace.name} on {nic}"
+
+
+def _has_route(trace: Trace) -> bool:
+    """Source: rtnetlink(7)."""
+    network, _, prefix = trace.name.partition("/")
+    table, gateway, nic = trace.details
+    wanted = {_RTA_TABLE: struct.pack("=I", int(table) & 0xFFFFFFFF)}
+    if int(prefix):
+        wanted[_RTA_DST] = packed(network)
+    if gateway:
+        wanted[_RTA_GATEWAY] = packed(gateway)
+    try:
+        if nic:
+            wanted[_RTA_OIF] = struct.pack("=I", socket.if_nametoindex(nic))
+    except OSError:
+        return False
+    request = bytes([family_of(network)]).ljust(_RTMSG_SIZE, b"\0")
+    sought = wanted.get(_RTA_DST) or wanted.get(_RTA_GATEWAY, b"")
+    with closing(NetlinkSocket(socket.NETLINK_ROUTE)) as kernel:
+        bodies = kernel.dump(_RTM_GETROUTE, request, containing=sought)
+    return any(
+        each[1] == int(prefix)
+        and wanted.items() <= parse_attributes(each[_RTMSG_SIZE:]).items()
+        for each in bodies
+    )

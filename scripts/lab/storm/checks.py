@@ -23,7 +23,7 @@ from scripts.lab.storm.workload import (
 )
 
 SECRET_FILE = f"/etc/clusterd/secrets/{SECRET}"
-_FENCE_AGENTS = ("fence:", "stonith:")
+_WITHOUT_ACTIVITY = ("fence:", "stonith:", "ocf:clusterd:Alert", "clusterd:Alert")
 _KEEPER = "sleep infinity"
 """The parent that `clusterd:Process` gives each of its processes."""
 
@@ -334,7 +334,9 @@ def check_status(
             continue
         if each["state"] not in ("started", "stopped"):
             found.append(f"{each['name']} is {each['state']}")
-        if each["state"] == "started" and not each["agent"].startswith(_FENCE_AGENTS):
+        if each["state"] == "started" and not each["agent"].startswith(
+            _WITHOUT_ACTIVITY
+        ):
             shown.setdefault(name, []).extend(each["nodes"])
         if each["role"] == "promoted":
             shown.setdefault(PROMOTED, []).extend(each["nodes"])

@@ -11,7 +11,7 @@ from scripts.lab.storm import checks, schedule
 from scripts.lab.storm.faults import FAULTS, PAIR_FAULTS, Heal
 from scripts.lab.storm.inspection import ViolationError, await_clean
 from scripts.lab.storm.rounds import LASTING_SECONDS, RoundRunner
-from scripts.lab.storm.schedule import ROLES, Injection, Placement, Plan
+from scripts.lab.storm.schedule import ADMINISTRATOR, ROLES, Injection, Placement, Plan
 from scripts.lab.storm.workload import APP_PORT, PAIR, value_at
 
 IDLE_LOST, HOLDER_LOST = LOSSES = ("idle-lost", "holder-lost")
@@ -21,12 +21,14 @@ _DEATHS = ("power-cut", "daemon-frozen")
 _UNPLUGGED = ("black-hole", "cable-pulled")
 _ALL_LOSSES = (*_CLEAN, *_DEATHS, "partition", *_UNPLUGGED)
 _REQUEST_PERIOD = 0.05
+_ADMINISTRATOR_PERIOD = 9
+"""Every so many rounds belong to `administrator.py`."""
 
 
 def default_faults(kind: str) -> tuple[str, ...]:
     """Return the faults and the kinds of loss that make sense for this pair."""
     faults = (each for each in FAULTS if each != "share-lost" or kind == "storage")
-    return (*faults, *LOSSES)
+    return (*faults, *LOSSES, ADMINISTRATOR)
 
 
 def draw(
@@ -40,6 +42,10 @@ def draw(
     commands, names = choices
     faults = [each for each in names if each in FAULTS]
     losses = [each for each in names if each in LOSSES]
+    is_due = number % _ADMINISTRATOR_PERIOD == 0 or not (faults or losses)
+    if ADMINISTRATOR in names and is_due:
+        only = [ADMINISTRATOR]
+        return schedule.draw(seed, number, placement, commands, only, nodes=PAIR)
     if losses and not (faults and number % 2):
         turn = (number // 2 - 1 if faults else number - 1) % len(losses)
         return _draw_loss(kind, losses[turn], f"{seed}/{number}", placement, faults)

@@ -6,11 +6,11 @@ Like a command, a scenario ends with the configuration that it began with.
 
 from collections.abc import Callable, Mapping
 
-from scripts.lab.storm import checks, postgres
+from scripts.lab.storm import administrator, checks, postgres
 from scripts.lab.storm.commands import Step, apply_step
 from scripts.lab.storm.inspection import ViolationError, await_clean, inspect
 from scripts.lab.storm.rounds import RoundRunner
-from scripts.lab.storm.schedule import Plan
+from scripts.lab.storm.schedule import ADMINISTRATOR, Plan
 from scripts.lab.storm.site import Site
 from scripts.lab.storm.workload import SLOW_ADDRESS, SLOW_UNIT, VOTERS, value_at
 
@@ -210,4 +210,5 @@ _SCENARIOS = {
     "replica-lags": _lose_primary_beside_lag,
     "replica-lags-alone": _leave_only_lagging_replica,
     "data-disk-full": _fill_data_disk,
+    ADMINISTRATOR: administrator.run_round,
 }

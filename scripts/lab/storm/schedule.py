@@ -24,12 +24,14 @@ class Scenario:
 
 
 _ISOLATIONS = ("black-hole", "cable-pulled")
+ADMINISTRATOR = "administrator"
 SCENARIOS = {
     "stop-overruns-isolated": Scenario("voter", _ISOLATIONS),
     "replica-lags-alone": Scenario("pg", ("power-cut", *_ISOLATIONS)),
     "data-disk-full": Scenario("pg"),
     "stop-overruns": Scenario("voter"),
     "replica-lags": Scenario("pg", ("power-cut", *_ISOLATIONS)),
+    ADMINISTRATOR: Scenario("voter"),
 }
 """The faults of `scenarios.py`. They take turns, because chance would skip some."""
 FIRST_SCENARIO_ROUND, SCENARIO_PERIOD = 5, 3

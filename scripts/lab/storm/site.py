@@ -179,10 +179,12 @@ class Site:
         """Boot the hosts and install the package on them."""
         shared = self.rack.shared
         shutil.copy(package, shared / "clusterd.deb")
-        unit = f"{workload.SLOW_UNIT}.service"
+        units = (
+            f"{each}.service" for each in (workload.SLOW_UNIT, workload.DEPOT_UNIT)
+        )
         files = {
             workload.SERVICE.split()[-1]: Path(__file__).with_name("service.py"),
-            f"/etc/systemd/system/{unit}": Path(__file__).with_name(unit),
+            **{f"/etc/systemd/system/{e}": Path(__file__).with_name(e) for e in units},
             "/usr/sbin/fence_lab": power_switch.AGENT,
         }
         for path, source in files.items():

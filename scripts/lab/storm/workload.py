@@ -27,6 +27,7 @@ HEADER = "X-Storm"
 FIRST_LABEL = "first"
 EXCLUSIVE_PROGRAMS = ("app", "job")
 """Programs that are never cloned."""
+DEPOT_UNIT = "storm-depot"
 SLOW_UNIT, SLOW_ADDRESS = "storm-slow", f"{NETWORK}.70"
 """A unit whose stop can be made to hang, and the address that it adds."""
 

@@ -49,8 +49,8 @@ def names(numbers, faults):
     return [draw(1, e, placement, list(COMMANDS), faults).command for e in numbers]
 
 
-def test_fifty_rounds_with_postgresql_run_each_scenario_three_times():
-    counts = Counter(names(range(1, 51), default_faults(has_postgres=True)))
+def test_sixty_rounds_with_postgresql_run_each_scenario_three_times():
+    counts = Counter(names(range(1, 61), default_faults(has_postgres=True)))
 
     assert min(counts[each] for each in SCENARIOS) == 3
 
@@ -66,7 +66,11 @@ def test_scenarios_change_none_of_the_first_four_rounds():
 def test_storm_without_postgresql_runs_only_the_scenarios_that_need_none():
     found = set(names(range(1, 51), default_faults(has_postgres=False)))
 
-    assert found & set(SCENARIOS) == {"stop-overruns", "stop-overruns-isolated"}
+    assert found & set(SCENARIOS) == {
+        "stop-overruns",
+        "stop-overruns-isolated",
+        "administrator",
+    }
 
 
 def test_scenarios_fill_all_rounds_if_no_other_fault_is_chosen():

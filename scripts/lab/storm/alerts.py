@@ -1,0 +1,37 @@
+"""An `Alert` with its defaults, whose command appends to a file of all hosts."""
+
+import json
+from collections import Counter
+from pathlib import Path
+
+from scripts.lab.storm.workload import Tree
+
+ALERT = {
+    "agent": "clusterd:Alert",
+    "params": {"command": "sh -c 'echo \"$(cat)\" >>/lab/alerts'"},
+}
+
+
+class Alerts:
+    """The alerts that have arrived since this object was created."""
+
+    def __init__(self, shared: Path) -> None:
+        self._file = shared / "alerts"
+        self._file.touch()
+        self._offset = self._file.stat().st_size
+
+    def of_kind(self, *kinds: str) -> list[Tree]:
+        """Return those of these kinds, oldest first."""
+        lines = self._file.read_bytes()[self._offset :].split(b"\n")[:-1]
+        return [each for each in map(json.loads, lines) if each["kind"] in kinds]
+
+    def unresolved(self) -> list[str]:
+        """Return the problems whose end has not been reported."""
+        begun, ended = (
+            Counter(
+                (each["problem"]["kind"], each["problem"]["what"])
+                for each in self.of_kind(kind)
+            )
+            for kind in ("problem", "resolved")
+        )
+        return [f"{kind} of {what}" for kind, what in begun.keys() - ended.keys()]

@@ -6,9 +6,11 @@ all hosts until examples/control-plane.yaml serves a client.
 
 import argparse
 import contextlib
+import json
 import shutil
 import sys
 import tempfile
+import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -16,6 +18,7 @@ from statistics import median
 
 from scripts.lab.cluster import ROOT
 from scripts.lab.forming import form_on_rack
+from scripts.lab.rack import NETWORK
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
 from scripts.lab.waiting import wait_until
@@ -35,6 +38,9 @@ def main(arguments):
     parser = argparse.ArgumentParser("scripts/bench packaged", description=__doc__)
     parser.add_argument("-n", type=int, default=2, help="clusters for each package")
     parser.add_argument("--starts", type=int, default=3, help="power-ons of each")
+    parser.add_argument(
+        "--many", action="store_true", help="only idle, with 50 resources"
+    )
     options = parser.parse_args(arguments)
     rows = defaultdict(lambda: defaultdict(list))
     with tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as scratch:
@@ -45,7 +51,10 @@ def main(arguments):
         for _ in range(options.n):
             for name, package in packages.items():
                 with packaged_cluster(package) as rack:
-                    for row, value in _measure(rack, options.starts):
+                    figures = (
+                        _many(rack) if options.many else _measure(rack, options.starts)
+                    )
+                    for row, value in figures:
                         rows[row][name].append(value)
     lines = [("", *packages, "Ratio"), ("---",) * 4]
     for row, columns in rows.items():
@@ -85,8 +94,33 @@ def _measure(rack, starts):
         first.run("clusterctl", "wait")
 
 
-def _idle(rack, load):
-    costs = observe(rack.hosts, SECONDS).costs
+def _many(rack):
+    """Measure 20 addresses, 27 processes, a load balancer and an alert."""
+    first = rack.hosts[0]
+    resources = {"pager": {"agent": "clusterd:Alert", "params": {"command": "true"}}}
+    for number in range(20):
+        params = {"ip": f"{NETWORK}.{20 + number}"}
+        resources[f"ip{number}"] = {"agent": "clusterd:VIP", "params": params}
+    for number in range(27):
+        params = {"command": f"sleep {100_000 + number}"}
+        resources[f"job{number}"] = {"agent": "clusterd:Process", "params": params}
+    listener = {"port": 80, "members": [f"{first.address}:7447"]}
+    balancers = {"web": {"address": VIP, "listeners": {"http": listener}}}
+    document = {"resources": resources, "load-balancers": balancers}
+    (rack.shared / "many.yaml").write_text(json.dumps(document))
+    first.run("clusterctl", "config", "apply", "/lab/many.yaml", "--yes", "--wait")
+    time.sleep(SECONDS)
+
+    def index():
+        return json.loads(first.run("clusterctl", "status", "-o", "json"))["index"]
+
+    before = index()
+    yield from _idle(rack, "50 resources", 3 * SECONDS)
+    sys.stdout.write(f"log entries while idle: {index() - before}\n")
+
+
+def _idle(rack, load, seconds=SECONDS):
+    costs = observe(rack.hosts, seconds).costs
     for host in rack.hosts:
         own = [e for e in costs if e.node == host.name and e.part in OWN_PARTS]
         pids = [pid for pid, part in processes(host).items() if part in OWN_PARTS]

@@ -18,10 +18,8 @@ REPAIR_DELAY = 0.1
 """Seconds before each attempt, in which the manager restores the host's own address."""
 REPAIR_TIMEOUT = 1.0
 """Seconds after which no further attempt begins. A dead link fails over that late."""
-REPAIRS_MAX, REPAIR_WINDOW = 5, 60.0
+REPAIRS_MAX, REPAIR_WINDOW = 5, 30.0
 """One more removal within so many seconds is a failure."""
-_SAME_REMOVAL = 2.0
-"""Seconds within which removals count once: one command may cause several."""
 
 _REPAIRABLE = (ExitCode.NOT_RUNNING, ExitCode.GENERIC_ERROR)
 
@@ -54,8 +52,7 @@ class Repairs:
         if record.cause:
             return now < record.until
         recent = [at for at in record.removals if at > now - REPAIR_WINDOW]
-        is_new = not recent or now > recent[-1] + _SAME_REMOVAL
-        record.removals = [*recent, now] if is_new else recent
+        record.removals = [*recent, now]
         if len(record.removals) > REPAIRS_MAX:
             return False
         record.cause = result.reason or f"its monitor returned {result.code.value}"

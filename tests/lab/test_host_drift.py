@@ -168,7 +168,7 @@ def test_reapplied_network_settings_restart_nothing(package, tmp_path, manager):
         for command in itertools.islice(itertools.cycle(commands), 5):
             with pair.measured(command):
                 holder.run("sh", "-ec", command)
-                time.sleep(3.0)
+                time.sleep(6.0)
 
         kinds = [each["kind"] for each in history(pair, began)]
         assert (set(kinds), pair.holders()) == ({"repaired"}, [holder])

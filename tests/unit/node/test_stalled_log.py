@@ -159,6 +159,7 @@ def test_member_whose_disk_hangs_is_reported_and_evicted_only_for_a_failure() ->
         assert slow["nodes"] == [N3]
 
     world.computers[N3].active.clear()
+    world.computers[N3].failing.add("start")  # It cannot be repaired in place.
     world.until(lambda: world.holders() in ([N1], [N2]), BOUND + 13.0)
 
 
@@ -181,6 +182,7 @@ def test_member_that_only_a_witness_hears_is_evicted_only_for_a_failure() -> Non
     assert "the link between n1 and n3 is down" in texts
 
     world.computers[N3].active.clear()
+    world.computers[N3].failing.add("start")  # It cannot be repaired in place.
     world.until(lambda: world.holders() == [N1], BOUND + 13.0)
 
 

@@ -70,6 +70,7 @@ NO_TESTS = 5
 """Exit status of pytest if it ran nothing, as when an earlier run did everything."""
 RESULTS = Path(".test-results")
 DURATIONS = RESULTS / "durations.tsv"
+STARTUP = Path("tests/startup/sitecustomize.py")
 OWN_OPTIONS = ("--lab", "--all", "--restart")
 STAGE_OPTION = "--stage="
 BEFORE_OPTION = "--before="
@@ -244,6 +245,8 @@ def main(arguments: Sequence[str]) -> int:
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     # A daemon that compiles its modules starts too slowly for some tests.
     compileall.compile_dir("clusterd", quiet=2)
+    if STARTUP.exists():
+        _cache_dataclass_methods()
     tiers = _tiers(arguments)
     journals = _journal_directory(arguments, tiers)
     files = Path(tempfile.mkdtemp(prefix="pytest-"))  # Short enough for Unix sockets.
@@ -259,6 +262,13 @@ def main(arguments: Sequence[str]) -> int:
     else:
         shutil.rmtree(files, ignore_errors=True)
     return next(filter(None, statuses), INTERRUPTED if statuses else 0)
+
+
+def _cache_dataclass_methods() -> None:
+    """Write the cache of `STARTUP`, and have the stages' daemons use it."""
+    subprocess.run([sys.executable, "-m", "tests.startup.sitecustomize"], check=False)
+    paths = (os.environ.get("PYTHONPATH"), str(STARTUP.parent.resolve()))
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, paths))
 
 
 def _run(

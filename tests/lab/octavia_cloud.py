@@ -76,11 +76,11 @@ class Cloud:
 
 
 @contextmanager
-def running_cloud() -> Iterator[Cloud]:
+def running_cloud(timing: str = "") -> Iterator[Cloud]:
     with lab() as built:
         cluster = Cluster(built)
         cluster.start_all()
-        cluster.form()
+        cluster.form(timing=timing)
         for host in (*built.nodes, built.client):
             shutil.copy(Path(__file__).with_name("named_backend.py"), host.disk / "srv")
         logs = [built.directory / f"{each.name}-web.log" for each in built.nodes]

@@ -26,8 +26,9 @@ pytestmark = [
 ]
 
 
+@pytest.mark.light
 def test_command_line_creates_changes_and_deletes_a_load_balancer():
-    with running_cloud() as cloud:
+    with running_cloud(timing="default") as cloud:
         cloud.apply(SETTINGS)
         cloud.issue_token()
         run = cloud.openstack

@@ -19,6 +19,7 @@ from tests.lab.octavia_service import SUBNET, Octavia
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.light,
     pytest.mark.skipif(
         not (CLIENTS / "octavia-api").exists(), reason="run scripts/prepare all"
     ),
@@ -50,7 +51,7 @@ def descriptor_limit(node):
 
 @pytest.fixture(scope="module")
 def octavia():
-    with running_cloud() as cloud:
+    with running_cloud(timing="default") as cloud:
         cloud.apply(SETTINGS)
         cloud.issue_token()
         started = Octavia(cloud)

@@ -112,10 +112,10 @@ class StalledMember:
         others = [each for each in self._computers.values() if each is not self._victim]
         ids = {each.settings.raft_id for each in others if each.machine is not None}
         for each in others:
-            machine, now = each.machine, each.clock.boot_time(each.loop.now)
+            machine = each.machine
             if (
                 machine is not None
-                and machine.facts(now).is_coordinator
+                and machine.is_in_charge
                 and machine.has_single_voter_set
                 and 2 * len(machine.voters & ids) > len(machine.voters)
             ):

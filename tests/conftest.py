@@ -11,7 +11,7 @@ pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]
 
 UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dev", UNTIMED, max_examples=50)
-settings.register_profile("ci", UNTIMED, max_examples=30, derandomize=True)
+settings.register_profile("ci", UNTIMED, max_examples=20, derandomize=True)
 settings.register_profile("long", UNTIMED, max_examples=100)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 

@@ -119,6 +119,21 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if is_stage and collection_path not in _stage_paths(config) else None
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem(name: str):
+    """Apply `long_except`. An unknown ID is an error, so that a case always remains."""
+    made = yield
+    cases = made if isinstance(made, list) else []
+    if cases and (marker := cases[0].get_closest_marker("long_except")):
+        unknown = set(marker.args) - {each.callspec.id for each in cases}
+        if unknown or not marker.args:
+            raise pytest.UsageError(f"{name}: long_except needs case IDs: {unknown}")
+        for each in cases:
+            if each.callspec.id not in marker.args:
+                each.add_marker(pytest.mark.long)
+    return made
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> bool | None:
     """Write the inventory instead of running tests, also if a module is broken."""

@@ -27,11 +27,9 @@ from clusterd.wire import command as wire
 from tests.compat import replay
 from tests.compat.log_format import entry_violations, snapshot_violations
 from tests.compat.release import (
-    FIRST,
     LATEST,
     RELEASES,
     ROOT,
-    SECOND,
     differences,
     each_release,
     released_tree,
@@ -164,19 +162,17 @@ SUBJECTS = {
     "fencing": (Theme.LEASES, lambda each: each.has_switch and each.watchdog),
     "membership": (Theme.LOG, lambda each: each.initial_members == 1),
 }
-LONG_CASES = {(FIRST, "fencing"), (SECOND, "fencing"), (SECOND, "promotion")}
 
 
 @pytest.mark.sim
+@pytest.mark.long_except(
+    *(f"{subject}-{LATEST.version}" for subject in SUBJECTS),
+    *(f"membership-{each.version}" for each in RELEASES),
+)
 @pytest.mark.parametrize(
     ("subject", "release"),
     [
-        pytest.param(
-            subject,
-            release,
-            id=f"{subject}-{release.version}",
-            marks=pytest.mark.long if (release, subject) in LONG_CASES else (),
-        )
+        pytest.param(subject, release, id=f"{subject}-{release.version}")
         for subject in SUBJECTS
         for release in RELEASES
     ],

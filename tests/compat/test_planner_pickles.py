@@ -109,6 +109,9 @@ def test_released_request_loads_with_defaults_for_new_fields(release):
     assert {each.declared_release for each in primitives} == {""}
 
 
+@pytest.mark.long_except(
+    "0.1.0-failover", "0.2.0-failover", "0.3.0-failover", "0.4.0-failover"
+)
 @each_of_each_release(
     "name", lambda e: {name: name for name in e.fixture("planner-plans")}
 )

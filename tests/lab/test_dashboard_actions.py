@@ -157,6 +157,7 @@ class TestThreeNodesWithFenceDevice:
         dashboard.await_failover()
 
 
+@pytest.mark.long
 def test_confirm_off_lets_one_of_two_nodes_continue_without_quorum(page):
     with lab(nodes=2) as hosts:
         dashboard = Dashboard(page, Cluster(hosts))

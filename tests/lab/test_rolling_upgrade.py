@@ -28,7 +28,7 @@ from tests.compat.release import FIRST, ROOT, released_tree
 from tests.lab import beacon
 from tests.lab.installation import MixedCluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 TIMEOUT = 60.0
 PORT = 8080
@@ -218,7 +218,6 @@ def _print_logs(cluster):
         print(f"--- {node.name}\n{cluster.log_of(node).read_text()}")  # noqa: T201
 
 
-@pytest.mark.long
 def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     cluster, release = operator.cluster, released_tree()
     first, second, last = operator.coordinator_last()
@@ -265,9 +264,7 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     operator.fail_over()
 
 
-@pytest.mark.parametrize(
-    "is_finalized_first", [False, pytest.param(True, marks=pytest.mark.long)]
-)
+@pytest.mark.parametrize("is_finalized_first", [False, True])
 def test_released_guard_and_runner_are_replaced_under_running_resources(
     operator, is_finalized_first
 ):

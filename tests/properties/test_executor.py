@@ -212,6 +212,4 @@ class Executions(RuleBasedStateMachine):
 
 
 TestExecutions = Executions.TestCase
-TestExecutions.settings = settings(
-    max_examples=40, stateful_step_count=30, deadline=None
-)
+TestExecutions.settings = settings(stateful_step_count=30)

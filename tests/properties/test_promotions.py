@@ -5,6 +5,7 @@ import pytest
 from tests.properties.promotions import Promotions
 
 
+@pytest.mark.long_except("0", "1", "2", "3")
 @pytest.mark.parametrize("seed", range(12))
 def test_instances_get_pre_and_post_notifications_of_each_promotion(seed: int) -> None:
     """This includes the promotion that follows a failure."""

@@ -13,6 +13,7 @@ SEEDS_MAX = 2000
 """As for `--mutants`. Most seeds are skipped, and the first catch ends the search."""
 FIRST_SEEDS = {
     "renews-despite-tiebreaker": 7,
+    "guard-never-resets": 28,
     "thaws-too-late": 27,
     "promotes-former-primary": 112,
     "promotes-best-running-replica": 27,

@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[2]
 OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
 MARKERS = ("databases", "lab", "light", "long", "parallel", "process", "sim", "untimed")
-SETTINGS = "\n ".join(("[pytest]\nmarkers =", *MARKERS))
+SETTINGS = "\n ".join(("[pytest]\nmarkers =", "long_except", *MARKERS))
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -261,6 +261,22 @@ def test_broken_module_and_command_fail_the_run_but_not_others(project: Path) ->
     assert "FAILED test_y.py\n" in summary
     assert "parallel: 1 passed" in summary
     assert "sim, process, databases, lab: not run" in summary
+
+
+def test_long_except_keeps_the_named_cases_and_refuses_others(project: Path) -> None:
+    for name, kept in (("x", "b"), ("y", "absent")):
+        (project / f"test_{name}.py").write_text(
+            f"import pytest\n@pytest.mark.long_except({kept!r})\n"
+            "@pytest.mark.parametrize('case', 'ab')\ndef test_a(case): pass"
+        )
+
+    run(project, "--continue-on-collection-errors", "-k", "test")
+
+    assert {e["test"]: e["outcome"] for e in durations(project) if e["test"]} == {
+        "test_x.py::test_a[a]": "skipped",
+        "test_x.py::test_a[b]": "passed",
+        "test_y.py": "failed",
+    }
 
 
 def test_default_run_imports_only_the_quick_set(project: Path) -> None:

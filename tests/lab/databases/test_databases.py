@@ -179,6 +179,7 @@ def crash_a_primary_with_a_full_disk(site):
     shell(former, "until clusterctl status | grep -q 'is full'; do sleep 1; done")
 
 
+@pytest.mark.long_except("redis-5", "mysql-5")
 @pytest.mark.parametrize(
     ("name", "may_lose"), [("pgsql", 0), ("galera", 0), ("redis", 5), ("mysql", 5)]
 )

@@ -16,7 +16,6 @@ SCHEMA = documents_schema()
 
 
 def _fits(document: object) -> bool:
-    Draft202012Validator.check_schema(SCHEMA)
     return Draft202012Validator(SCHEMA).is_valid(json.loads(json.dumps(document)))
 
 
@@ -24,6 +23,10 @@ def _status() -> StatusDocument:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     backend.lose("n1")
     return status_document(backend.state(), backend.live(), backend.now_wall())
+
+
+def test_schema_is_valid() -> None:
+    Draft202012Validator.check_schema(SCHEMA)
 
 
 def test_document_and_list_match_schema() -> None:

@@ -30,7 +30,12 @@ def test_calls_match_pacemaker(scenario):
     assert not found, found
 
 
-@scenarios("failure.undisturbed", ".promote.success.standby", "stop.success.standby")
+@scenarios(
+    "switchover.promote.failure.undisturbed",
+    "primary_error.stop.success.standby",
+    "replica_crash.start.failure.undisturbed",
+    "migration.migrate_from.failure.undisturbed",
+)
 def test_calls_match_with_a_hand_over_at_every_step(scenario):
     calls = play(scenario, InMemory(hand_overs=EVERY_STEP))
 

@@ -33,6 +33,18 @@ def add_third_node(world, kind):
     world.run(3.0)
 
 
+@pytest.mark.long_except(
+    "bare-None",
+    "tiebreaker-None",
+    "fence-None",
+    "available-None",
+    "fabric-None",
+    "device for n2-None",
+    "bare-voter",
+    "tiebreaker-witness",
+    "fence-non-voter",
+    "available-pending",
+)
 @pytest.mark.parametrize(
     ("setting", "third"),
     [

@@ -77,6 +77,7 @@ def test_holder_wins_without_a_configured_delay(holder):
     assert survivors(devices.world) == devices.world.holders() == [holder]
 
 
+@pytest.mark.long_except("9-20.0-default", "14-0.0-configured", "26-0.0-default")
 @pytest.mark.parametrize("text", [UNDELAYED, DELAYED], ids=["default", "configured"])
 @pytest.mark.parametrize("retry_timeout", [0.0, 20.0])
 @pytest.mark.parametrize("outage", [9, 14, 26])
@@ -88,6 +89,7 @@ def test_outage_of_the_devices_does_not_use_up_the_delay(text, retry_timeout, ou
     assert survivors(devices.world) == devices.world.holders() == [N1]
 
 
+@pytest.mark.long_except("5", "15")
 @pytest.mark.parametrize("lag", [5, 10, 14, 15, 16, 20])
 def test_one_survives_if_the_devices_return_at_different_times(lag):
     devices = race(DELAYED, (8 + lag, 8), retry_timeout=50.0)
@@ -97,6 +99,7 @@ def test_one_survives_if_the_devices_return_at_different_times(lag):
     assert survivors(devices.world) == devices.world.holders()
 
 
+@pytest.mark.long_except("0-7-n1", "12-13-n2", "24-7-n1")
 @pytest.mark.parametrize(("outage", "winner"), [(7, N1), (13, N2)])
 @pytest.mark.parametrize("phase", range(0, 30, 6))
 def test_one_survives_if_only_the_holders_device_answers_late(outage, winner, phase):

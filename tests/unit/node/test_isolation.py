@@ -105,6 +105,7 @@ def test_loss_of_the_idle_node_changes_nothing_on_the_holder(holder):
     assert "start vip" not in changes(world, other(holder))
 
 
+@pytest.mark.long_except("3.6-n1", "4.5-n2", "60.0-n1")
 @EITHER
 @pytest.mark.parametrize("seconds", [3.6, 4.5, 5.3, 60.0])
 def test_one_holder_remains_on_contact_and_announces(holder, seconds):
@@ -396,6 +397,7 @@ def test_returning_node_does_not_start_beside_a_survivor_that_is_then_evicted(ho
     assert world.holders() == [survivor]
 
 
+@pytest.mark.long_except("0.0-n1", "12.0-n2")
 @EITHER
 @pytest.mark.parametrize("runner_delay", [0.0, 2.0, 12.0])
 def test_rebooted_holder_does_not_displace_the_survivor(holder, runner_delay):
@@ -416,6 +418,7 @@ def test_rebooted_holder_does_not_displace_the_survivor(holder, runner_delay):
     assert world.holders() == [survivor]
 
 
+@pytest.mark.long_except("1.0-n1-n2", "10.0-n2-n1")
 @pytest.mark.parametrize(("holder", "survivor"), [(N1, N2), (N2, N1)])
 @pytest.mark.parametrize("holder_delay", [0.0, 1.0, 10.0])
 def test_quorum_returns_before_the_former_holder(holder, survivor, holder_delay):

@@ -73,6 +73,7 @@ def changes(world, node):
     return [each for each in actions if each not in ("monitor", "notify")]
 
 
+@pytest.mark.long_except("block")
 @pytest.mark.parametrize("on_fail", ["restart", "block", "stop", "standby"])
 def test_database_is_recovered_in_place_after_every_loss_of_quorum(on_fail):
     defaults = f"operation-defaults: {{meta: {{on-fail: {on_fail}}}}}\n"

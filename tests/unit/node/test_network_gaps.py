@@ -27,6 +27,13 @@ def _gap(world, nodes, seconds):
     world.cut.clear()
 
 
+@pytest.mark.long_except(
+    "['n1']-ultrafast",
+    "['n3']-fastest",
+    "['n1']-fast",
+    "['n1', 'n2', 'n3']-default",
+    "['n3']-slow",
+)
 @pytest.mark.parametrize("timing", PROFILES.values(), ids=PROFILES)
 @pytest.mark.parametrize("nodes", [[N1], [N3], [N1, N2, N3]], ids=str)
 def test_each_profile_survives_the_gap_that_it_states(timing, nodes):

@@ -117,6 +117,7 @@ class Site:
 DISTURBANCES = pytest.mark.parametrize("disturb", [Site.replan, Site.hand_over])
 
 
+@pytest.mark.long_except("1-replan", "9-hand_over")
 @DISTURBANCES
 @pytest.mark.parametrize("status", [1, 9])
 def test_failed_primary_is_stopped_after_its_demote(disturb, status):
@@ -188,6 +189,7 @@ def test_dependent_waits_for_the_post_notifications_of_an_earlier_plan(disturb):
     assert site.world.state(N3).status.notifications == ()
 
 
+@pytest.mark.long_except("0")
 @pytest.mark.parametrize("seed", range(4))
 def test_two_clones_do_not_keep_repeating_their_pre_notifications(seed):
     second = "clones: {pgs: {resource: pg, promotable: true, notify: true}, "
@@ -360,6 +362,7 @@ def after_failed_promotion():
     return site
 
 
+@pytest.mark.long_except("cleanup", "failover")
 @pytest.mark.parametrize("trigger", ["cleanup", "move", "standby", "failover"])
 def test_healthy_primary_is_not_demoted_again_for_a_failed_promotion(trigger):
     world = after_failed_promotion().world

@@ -49,6 +49,7 @@ def starts(site, node):
     return len(site.world.computers[node].runs_of("start"))
 
 
+@pytest.mark.long_except("cut-bare", "shutdown-tiebreaker", "cut-fence")
 @EXCLUSIVE_KINDS
 @pytest.mark.parametrize("first", ["shutdown", "cut"])
 def test_outdated_node_serves_after_an_override_and_the_other_rejoins(kind, first):
@@ -86,6 +87,7 @@ def test_repaired_node_without_contact_starts_and_fences_nothing(kind):
     assert site.wait(site.is_whole)
 
 
+@pytest.mark.long_except("shutdown-bare", "cut-tiebreaker", "cut-fence")
 @EXCLUSIVE_KINDS
 @pytest.mark.parametrize("first", ["shutdown", "cut"])
 def test_last_node_boots_alone_and_serves_without_an_operator(kind, first):
@@ -99,6 +101,13 @@ def test_last_node_boots_alone_and_serves_without_an_operator(kind, first):
     assert {each.instruction.action.value for each in calls} <= {"status"}
 
 
+@pytest.mark.long_except(
+    "False-n2 n1 n2-bare",
+    "True-n2-bare",
+    "False-n2-tiebreaker",
+    "True-n2 n1-tiebreaker",
+    "False-n2 n1-fence",
+)
 @EXCLUSIVE_KINDS
 @pytest.mark.parametrize("turns", [[N2], [N2, N1], [N2, N1, N2]], ids=" ".join)
 @pytest.mark.parametrize("both_boot", [False, True])
@@ -119,6 +128,7 @@ def test_log_of_the_node_that_served_last_is_kept(kind, turns, both_boot):
     assert kept in site.world.state(N1).history
 
 
+@pytest.mark.long_except("False-bare", "True-tiebreaker", "True-fence")
 @EXCLUSIVE_KINDS
 @pytest.mark.parametrize("both_boot", [False, True])
 def test_power_cut_before_the_repaired_node_has_received_the_log(kind, both_boot):

@@ -11,7 +11,8 @@ from tests.model.table import TRANSITIONS
 from tests.unit.node.pair_site import NODES, PairSite
 from tests.unit.node.pairs import KINDS, other, problems
 
-GATE_LENGTH, LONG_LENGTH = 2, 4
+LENGTHS = range(1, 5)
+SITES = (*KINDS, "witness")
 MODELLED = {tuple(each.split()) for each in TRANSITIONS.read_text().splitlines()}
 
 
@@ -85,15 +86,13 @@ def play(site, sequence, *, settles):
         assert world.state(NODES[0]).fencings == ()
 
 
-@pytest.mark.parametrize("settles", [False, True], ids=["at once", "settled"])
-@pytest.mark.parametrize("kind", [*KINDS, "witness"])
-@pytest.mark.parametrize(
-    "length",
-    [
-        pytest.param(each, marks=[pytest.mark.long] * (each > GATE_LENGTH))
-        for each in range(1, LONG_LENGTH + 1)
-    ],
+@pytest.mark.long_except(
+    *(f"1-{kind}-{pace}" for kind in SITES for pace in ("at once", "settled")),
+    *("2-bare-settled", "2-tiebreaker-at once"),
 )
+@pytest.mark.parametrize("settles", [False, True], ids=["at once", "settled"])
+@pytest.mark.parametrize("kind", SITES)
+@pytest.mark.parametrize("length", LENGTHS)
 def test_every_sequence(length, kind, settles):
     site = PairSite if kind == "witness" else ObservedSite
     for sequence in sequences(length):

@@ -147,6 +147,7 @@ def promotable(params="v: a", options="", more=""):
 DISTURBANCES = (Site.replace_runner, Site.readmit, Site.restart_daemon)
 
 
+@pytest.mark.long_except("ip-replace_runner", "v-readmit", "ip-restart_daemon")
 @pytest.mark.parametrize("disturb", DISTURBANCES)
 @pytest.mark.parametrize("key", ["ip", "v"])
 def test_change_in_maintenance_takes_effect_after_a_disturbance(key, disturb):

@@ -274,6 +274,7 @@ def test_ignored_failed_stop_causes_no_restart_loop(status):
     assert _nodes_of(world) == [node]
 
 
+@pytest.mark.long_except("groups: {g: {members: [route]}}")
 @pytest.mark.parametrize(
     "parent",
     ["", "groups: {g: {members: [route]}}", "clones: {c: {resource: route, max: 1}}"],

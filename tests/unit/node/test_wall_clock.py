@@ -22,6 +22,7 @@ def _unsettling(world: World, since: float) -> set[str]:
     return {note.name for at, _, note in world.notes if at >= since} & kinds
 
 
+@pytest.mark.long_except("leader--946080000.0", "holder-946080000.0", "all-18000.0")
 @pytest.mark.parametrize("jump", JUMPS)
 @pytest.mark.parametrize("who", ["leader", "holder", "all"])
 def test_wall_clock_jump_moves_nothing(jump: float, who: str) -> None:

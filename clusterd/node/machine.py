@@ -350,6 +350,11 @@ class NodeMachine:
         return own is not None and own.has_vote
 
     @property
+    def is_leader(self) -> bool:
+        """Whether this node is Raft's leader."""
+        return self._driver.is_leader
+
+    @property
     def is_in_charge(self) -> bool:
         """Whether this node leads, and has begun to coordinate in this term."""
         return self._coordinator.is_in_charge

@@ -77,7 +77,7 @@ class LeaderFaults:
             machine = each.machine
             if machine is None or name == self._victim:
                 continue
-            if machine.facts(0.0).is_leader:
+            if machine.is_leader:
                 self._victim = name
                 falls_at_once = self._rng.chance(0.5)
                 lifetime = (

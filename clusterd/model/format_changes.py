@@ -141,3 +141,6 @@ FREEZE_FAILURE_FORMAT = 5
 
 UNIT_RELOAD_FORMAT = 5
 """A systemd unit can be reloaded. Before, such a request was refused."""
+
+FINDING_HISTORY_FORMAT = 5
+"""The history has each new finding about a host. Before, it has their attribute."""

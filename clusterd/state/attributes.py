@@ -7,10 +7,12 @@ from bisect import bisect_left, bisect_right
 from dataclasses import replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
+from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Status
 from clusterd.state.command import SetAttributes
+from clusterd.state.findings import finding_entries
 from clusterd.state.history import accept, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply, unknown_node
@@ -45,20 +47,26 @@ def set_attributes(
         return state, Accepted(index=state.index)
     rebuilt = (known[key] for key in sorted(known))
     new = with_attributes(state, (*attributes[:start], *rebuilt, *attributes[end:]))
-    events = [
-        entry(
-            "attribute",
-            _describe_change(change),
-            command.wall,
-            node=change.node,
-            resource=command.agent,
-            author=command.author,
-        )
-        for change in changed
-        # Transient attributes set by agents stay out of the history.
-        if not (command.agent and change.kind.ends_with_session)
-    ]
+    events = [e for change in changed for e in _entries(state, change, command)]
     return accept(new, *events, detail=len(changed))
+
+
+def _entries(
+    before: Replicated, change: AttributeChange, command: SetAttributes
+) -> list[HistoryEntry]:
+    if command.agent and change.kind.ends_with_session:
+        return []  # Agents set these all the time.
+    if (observed := finding_entries(before, change, command.wall)) is not None:
+        return observed
+    event = entry(
+        "attribute",
+        _describe_change(change),
+        command.wall,
+        node=change.node,
+        resource=command.agent,
+        author=command.author,
+    )
+    return [event]
 
 
 def attributes_of(

@@ -11,7 +11,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import astuple, dataclass
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
+from clusterd.model.format_changes import FINDING_HISTORY_FORMAT
+from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName
+from clusterd.state.history import entry
 from clusterd.state.remotes.authorization import TEXT_MAX
 from clusterd.state.replicated import Replicated
 
@@ -19,6 +22,7 @@ PREFIX = "clusterd-findings-"
 _KIND = re.compile(r"host-[a-z-]{1,40}")
 """A less trusted member must not be able to report any other kind of problem."""
 _FIELD_MAX = 220
+_ENTRIES_MAX = 5
 _VALUE_MAX = 16 * TEXT_MAX
 
 
@@ -68,7 +72,24 @@ def findings_by_source(state: Replicated, node: NodeName) -> dict[str, list[Find
     }
 
 
-def _holds_findings(attribute: NodeAttribute) -> bool:
+def finding_entries(
+    before: Replicated, change: AttributeChange, wall: float
+) -> list[HistoryEntry] | None:
+    """Return history entries for the new findings; None for any other attribute."""
+    if before.format < FINDING_HISTORY_FORMAT or not _holds_findings(change):
+        return None
+    known = findings_by_source(before, change.node).get(
+        change.name.removeprefix(PREFIX), []
+    )
+    node = change.node
+    return [
+        entry("observed", f"{each.text} on {node}", wall, node=node, cause=each.cause)
+        for each in _decode(change.value or "")
+        if each not in known
+    ][:_ENTRIES_MAX]
+
+
+def _holds_findings(attribute: NodeAttribute | AttributeChange) -> bool:
     return attribute.name.startswith(PREFIX) and attribute.kind is AttributeKind.PRIVATE
 
 
@@ -96,6 +117,8 @@ def _decode(value: str) -> Iterator[Finding]:
                 if _KIND.fullmatch(kind):
                     what, text, cause, hint = map(_printable, (what, text, cause, hint))
                     yield Finding(kind, what, text, cause, hint, flag is True)
+            case _:
+                pass
 
 
 def _printable(text: str) -> str:

@@ -226,15 +226,13 @@ class TestDebianServices:
     ):
         holder = self.holder(pair, unit)
         time.sleep(2.0)
-        daemon = holder.run("systemctl", "show", "-P", "MainPID", "clusterd").strip()
 
-        # The pause lets the manual start win against the recovery.
-        holder.run(
-            "sh",
-            "-c",
-            f"kill -STOP {daemon}; {stop}; sleep .3; {start}; kill -CONT {daemon}",
-        )
+        # Otherwise the recovery may be faster than the manual start.
+        pair.site.ctl(f"maintenance on --resource {unit} --yes --wait")
+        holder.run("sh", "-c", f"{stop}; sleep 3; {start}")
+        pair.site.ctl(f"maintenance off --resource {unit} --yes --no-wait")
         pair.wait("the finding", lambda: self.shown(pair, "host-unexpected"))
+        pair.wait("the move", lambda: pair.status(holder)["activity"] == "stable")
         failures = pair.status(holder)["failures"]
         pair.site.ctl("cleanup --yes --wait")
         time.sleep(3.0)

@@ -182,6 +182,8 @@ def test_finding_is_in_the_status_of_other_nodes_and_outlasts_a_cleanup():
     world.request(N1, CleanUp())
     world.run(1.0)
 
+    (observed,) = (e for e in world.state(N1).history if e.kind == "observed")
+    assert observed.text == "vip is active on n2"
     (shown,) = problems(world, N1).values()
     assert (shown["text"], shown["cause"]) == ("vip is active on n2", "address  [2J")
     assert findings_change(world.state(N1), N2, "host", [finding, forged]) is None

@@ -172,6 +172,17 @@ def test_ordinary_monitor_reports_a_conflict_until_it_ends(
     assert right.mac() in during.reason
 
 
+def test_answer_from_the_gateway_is_described_as_a_possible_proxy(machines, tmp_path):
+    left, right = machines
+    left.run("ip", "route", "add", "default", "via", "192.0.2.2")
+    right.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
+
+    reason = vip(left, tmp_path).run("start").reason
+
+    assert reason.startswith(f"the gateway (MAC address {right.mac()}")
+    assert "`collision_check: off`" in reason
+
+
 def test_second_interface_on_the_network_is_no_conflict(
     machines: tuple[Machine, Machine], tmp_path: Path
 ) -> None:

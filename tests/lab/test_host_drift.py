@@ -77,6 +77,9 @@ def test_each_act_is_repaired_or_reported_and_cleanup_hides_nothing(package, tmp
         with administrator(runner) as acting:
             for name in (e for e, act in ACTS.items() if act.limit == WITH_EVENT):
                 acting.perform(name, cleanup_after=4.0 if name == "mount" else None)
+            site.ctl("resource reload depot-server --yes --wait")
+            reloaded = [e.path("/run/depot-reloaded") for e in site.hosts.values()]
+            assert sum(each.exists() for each in reloaded) == 1
 
         kinds = [each["kind"] for each in site.read("history", limit=500)["entries"]]
         assert kinds.count("repaired") == 2

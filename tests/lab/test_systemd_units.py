@@ -25,6 +25,8 @@ UNITS = {
     "ExecStart=/bin/sleep 1\nExecStop=/bin/sleep 0.5\n",
     "never.service": "[Service]\nType=notify\nExecStart=/bin/sleep 1000\n",
     "bad.service": "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'exit 4'\n",
+    "typo.service": "[Service]\nExecStart=/bin/sleep 1000\n"
+    "ExecStartPre=/bin/sh -c 'echo unknown directive >&2; exit 3'\n",
     "api.service": "[Service]\nWorkingDirectory=/srv\nRestart=always\n"
     f"ExecStart={sys.executable} -m http.server 8081 --bind 127.0.0.1\n",
     "many@.service": "[Service]\nExecStart=/bin/sleep 10%i\n",
@@ -163,6 +165,15 @@ def test_failed_job_reports_its_result_and_exit_status(host: SystemdHost) -> Non
     assert code == 1
     assert "bad.service: start job failed with result `failed`" in text
     assert "exit status 4" in host.clusterctl("run", "systemd:bad", "monitor")[1]
+
+
+def test_failed_start_has_the_message_and_status_of_the_command_that_failed(host):
+    start, monitor = (
+        host.clusterctl("run", "systemd:typo", each)[1] for each in ("start", "monitor")
+    )
+
+    assert "result `failed`: unknown directive" in start
+    assert "exit status 3 of ExecStartPre=" in monitor
 
 
 def test_template_instance_starts_and_stops(host: SystemdHost) -> None:

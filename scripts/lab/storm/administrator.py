@@ -27,6 +27,7 @@ _HOLD_SECONDS = 3.0
 
 _ADDRESS, _ROUTE, _DIRECTORY = "198.51.100.60", "192.0.2.0/24", "/srv/depot"
 _PROGRAM = f"{SERVICE} depot first 8070"
+_JOB = "sleep 987654"
 _RESOURCES: Tree = {
     "depot-ip": {
         "agent": "clusterd:VIP",
@@ -42,6 +43,7 @@ _RESOURCES: Tree = {
         "params": {"device": "depot", "directory": _DIRECTORY, "fstype": "tmpfs"},
         "meta": {"release": "stop"},
     },
+    "depot-job": {"agent": "clusterd:Process", "params": {"command": _JOB}},
     "depot-server": {"agent": f"systemd:{DEPOT_UNIT}"},
 }
 _PIDS = f"pgrep -fx '{_PROGRAM}'"
@@ -51,10 +53,11 @@ ip route show {_ROUTE} | grep -q . && echo route
 mountpoint -q {_DIRECTORY} && echo mount
 systemctl -q is-active {DEPOT_UNIT} && echo unit
 {_PIDS} >/dev/null && echo process
+pgrep -fx '{_JOB}' >/dev/null && echo job
 nft list table inet closed >/dev/null 2>&1 && echo firewall
 true
 """
-_WHOLE = ["address", "route", "mount", "unit", "process"]
+_WHOLE = ["address", "route", "mount", "unit", "process", "job"]
 _BLOCK_FILE = (
     f"/run/systemd/system/{DEPOT_UNIT}.service.d/clusterd-called-off-its-start"
 )
@@ -121,6 +124,14 @@ ACTS = {
         is_on_holder=False,
         restarts_nothing=True,
     ),
+    "start-process": Act(
+        command=f"setsid --fork {_JOB} >/dev/null 2>&1",
+        undo=f"pkill -fx '{_JOB}'",
+        cause="(sleep)",
+        is_on_holder=False,
+        restarts_nothing=True,
+        limit=WITHOUT_EVENT,
+    ),
     "close-port": Act(
         command=_CLOSE,
         undo="nft delete table inet closed",
@@ -149,7 +160,7 @@ def run_round(runner: RoundRunner, plan: Plan) -> None:
 
 @contextlib.contextmanager
 def administrator(runner: RoundRunner) -> Iterator["Administrator"]:
-    """Add a group with an address, a route, a mount and a unit, and an `Alert`."""
+    """Add a group with an address, a route, a mount and two services, and an `Alert`."""
     site = runner.site
     added: Tree = {f"config/resources/{name}": e for name, e in _RESOURCES.items()}
     added["config/groups/depot"] = {"members": [*_RESOURCES]}

@@ -1,0 +1,56 @@
+"""A resource's service is recognized where somebody else has started it."""
+
+import contextlib
+import os
+import subprocess
+import sys
+
+import pytest
+
+from clusterd.host.foreign_processes import find_foreign, listeners_of
+from clusterd.state.expectations import Trace
+
+pytestmark = [pytest.mark.process, pytest.mark.parallel]
+
+SERVER = """
+import socket, sys
+server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+print(server.getsockname()[1], flush=True)
+sys.stdin.read()
+"""
+
+
+@contextlib.contextmanager
+def serving(port=0, **environment):
+    command = [sys.executable, "-IS", "-c", SERVER, str(port)]
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen(command, env=os.environ | environment, **pipes) as process:
+        yield process.pid, int(process.stdout.readline()), command
+
+
+def found(trace):
+    return list(find_foreign([trace], {}, (), None).values())
+
+
+def test_same_program_counts_only_on_the_port_that_the_resource_had():
+    with serving() as (pid, port, _):
+        (listener,) = listeners_of([pid])
+
+    with serving():
+        assert found(listener) == []
+    with serving(port) as (pid, _, _):
+        (text,) = found(listener)
+        other = Trace(listener.kind, listener.name, ("/usr/sbin/nginx",))
+        assert found(other) == []
+
+    assert text.startswith(f"process {pid} (")
+    assert text.endswith(f" on port {port}")
+
+
+@pytest.mark.parametrize(
+    ("environment", "count"), [({"A": "1"}, 1), ({"CLUSTERD_RESOURCE": "other"}, 0)]
+)
+def test_same_command_counts_unless_it_belongs_to_a_resource(environment, count):
+    with serving("0" * (count + 2), **environment) as (_, _, command):
+        assert len(found(Trace("command", "\0".join(command)))) == count
+        assert found(Trace("command", "\0".join(command[:-1]))) == []

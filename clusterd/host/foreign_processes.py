@@ -14,7 +14,7 @@ from clusterd.host import procfs
 from clusterd.host.process_tracking import marker_of, slack_of
 from clusterd.netlink.route import format_ip
 from clusterd.netlink.tcp_sockets import TcpSockets
-from clusterd.state.expectations import COMMAND, LISTENER, Trace
+from clusterd.node.expectations import COMMAND, LISTENER, Trace
 
 _INTERPRETER = re.compile(r"(python|perl|ruby|node|java|php|(ba|da)?sh)[\d.]*")
 _USUAL_SLACKS = (None, 0, 50_000)

@@ -18,7 +18,7 @@ from clusterd.host.mounts import MOUNT_TABLE
 from clusterd.host.units import STARTED_UNITS
 from clusterd.netlink.addresses import RTMGRP_ADDRESSES
 from clusterd.netlink.route import IFA_PERMANENT, RTM_NEWADDR
-from clusterd.state.expectations import ADDRESS, INTERFACE, MOUNT, ROUTE, UNIT
+from clusterd.node.expectations import ADDRESS, INTERFACE, MOUNT, ROUTE, UNIT
 
 _RTMGRP_LINK, _RTMGRP_ROUTES = 0x1, 0x40 | 0x400
 _GROUPS = {

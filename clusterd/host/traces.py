@@ -1,4 +1,4 @@
-"""Look on this host for the traces of resources (see `state.expectations`).
+"""Look on this host for the traces of resources (see `node.expectations`).
 
 Only the kernel and the records of the runner and systemd are read. No path of a
 resource is accessed, because a dead NFS server would block.
@@ -27,7 +27,7 @@ from clusterd.netlink.addresses import (
     packed,
 )
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
-from clusterd.state.expectations import (
+from clusterd.node.expectations import (
     ADDRESS,
     COMMAND,
     INTERFACE,

@@ -12,7 +12,7 @@ from typing import Protocol
 
 from clusterd.executor.inputs import Noticed
 from clusterd.model.names import ResourceName
-from clusterd.state.expectations import (
+from clusterd.node.expectations import (
     ADDRESS,
     COMMAND,
     INTERFACE,

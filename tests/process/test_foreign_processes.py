@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from clusterd.host.foreign_processes import find_foreign, listeners_of
-from clusterd.state.expectations import Trace
+from clusterd.node.expectations import Trace
 
 pytestmark = [pytest.mark.process, pytest.mark.parallel]
 

@@ -20,13 +20,13 @@ from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.traces import HostTraces
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import ResourceName
+from clusterd.node.expectations import Expectation, Trace, expectations
 from clusterd.node.host_comparison import (
     CONFIRM_AFTER,
     Comparison,
     HostComparison,
     Learned,
 )
-from clusterd.state.expectations import Expectation, Trace, expectations
 from clusterd.state.findings import Finding
 from clusterd.state.replicated import Replicated
 

@@ -23,7 +23,8 @@ class Alerts:
     def of_kind(self, *kinds: str) -> list[Tree]:
         """Return those of these kinds, oldest first."""
         lines = self._file.read_bytes()[self._offset :].split(b"\n")[:-1]
-        return [each for each in map(json.loads, lines) if each["kind"] in kinds]
+        merged = ((each, *each.get("more", ())) for each in map(json.loads, lines))
+        return [each for alerts in merged for each in alerts if each["kind"] in kinds]
 
     def unresolved(self) -> list[str]:
         """Return the problems whose end has not been reported."""

@@ -8,8 +8,8 @@ from clusterd.api.handlers.resources import cleanup
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
 from clusterd.model.status import Hold, HoldKind
+from clusterd.node.expectations import Trace, expectations
 from clusterd.state.command import CleanUp, SetHold
-from clusterd.state.expectations import Trace, expectations
 from clusterd.views.stops import override_hint
 from tests.unit.node.configured import calls, running
 from tests.unit.node.harness import N1, N2, N3

@@ -6,15 +6,15 @@ import pytest
 
 from clusterd.model.agent import AgentName
 from clusterd.model.status import Hold, HoldKind
-from clusterd.node.host_comparison import CONFIRM_AFTER, HostComparison
-from clusterd.state.command import CleanUp, SetAttributes, SetHold
-from clusterd.state.expectations import (
+from clusterd.node.expectations import (
     Expectation,
     Phase,
     Trace,
     expectations,
     named_traces,
 )
+from clusterd.node.host_comparison import CONFIRM_AFTER, HostComparison
+from clusterd.state.command import CleanUp, SetAttributes, SetHold
 from clusterd.state.findings import Finding, findings_change, reported_findings
 from tests.unit.node.harness import N1, N2, three_with_vip
 from tests.unit.node.pairs import problems

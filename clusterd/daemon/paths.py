@@ -93,6 +93,11 @@ class Paths:
         return self.data / "secrets.json"
 
     @property
+    def alerts(self) -> Path:
+        """The problems that were reported to the targets of `Alert` resources."""
+        return self.data / "alerts.json"
+
+    @property
     def api_socket(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"

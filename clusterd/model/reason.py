@@ -1,5 +1,6 @@
 """Reasons and score breakdowns that explain the scheduler's decisions."""
 
+import re
 from dataclasses import dataclass
 
 from clusterd.model.names import InstanceName, NodeName
@@ -14,6 +15,16 @@ class Reason:
     rule: str = ""
     source: str = ""
     """The name of the constraint, failure or hold that caused it."""
+
+
+def check_failure(check: str) -> str:
+    """Return the words for a failed check; `is_check_failure` reads them in history."""
+    return f"check {check} fails"
+
+
+def is_check_failure(reason: str) -> bool:
+    """Tell whether a decision's reason is a failed check on a node."""
+    return re.fullmatch(r"\S+: check \S+ fails", reason) is not None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -145,6 +145,9 @@ class ActionReasons:
         stays = resource.assigned_node in resource.active
         if not stays or open_failures(self.context, resource):
             return self.why_stop(resource)
+        node = resource.assigned_node
+        if node and (check := self.placement.lost_preference(resource, node)):
+            return [check]
         score = resource.promotion_priority
         text = "it no longer has a promotion score"
         if score >= 0:

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator
 
-from clusterd.model.constraint import Colocation
+from clusterd.model.constraint import Colocation, RuledLocation
 from clusterd.model.membership import MemberState
-from clusterd.model.names import NodeName
-from clusterd.model.reason import Reason, ScorePart
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.reason import Reason, ScorePart, check_failure
+from clusterd.model.rule_matching import expressions_in
 from clusterd.model.score import INFINITY, score_text
 from clusterd.policy.assign.nodes import assigned_nodes
 from clusterd.policy.live.context import DecisionContext, base_name
@@ -24,6 +25,7 @@ from clusterd.policy.world.score_label import Label
 
 _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56")
 """The rules by which a failure bans nodes."""
+_CHECK_AGENTS = ("ocf:clusterd:Check", "ocf:clusterd:Ping")
 
 
 class PlacementReasons:
@@ -40,6 +42,11 @@ class PlacementReasons:
             each.name: each
             for each in state.configuration.constraints
             if isinstance(each, Colocation)
+        }
+        self._ruled: dict[str, RuledLocation] = {
+            each.name: each
+            for each in state.configuration.constraints
+            if isinstance(each, RuledLocation)
         }
         self._all_held = cluster_maintenance(state)
 
@@ -66,7 +73,10 @@ class PlacementReasons:
         if score >= 0:
             return None
         bans = (p for p in self.parts(resource, node) if p.score <= -INFINITY)
-        ban = next(bans, ScorePart(what=f"score {score_text(score)}", score=score))
+        ban = next(bans, None)
+        if ban is None and (check := self.lost_preference(resource, node)):
+            return check
+        ban = ban or ScorePart(what=f"score {score_text(score)}", score=score)
         text = f"{node.name}: {ban.what}"
         return Reason(text=text, rule="PLC-39", source=ban.source)
 
@@ -94,7 +104,31 @@ class PlacementReasons:
             text = self._describe_colocation(self._colocations[source], score)
         elif rule in _OF_FAILURES:
             text = ban_text(self.context, source, node) or text
+        elif score < 0 and source in self._ruled:
+            text = self._failed_check(self._ruled[source], node) or text
         return ScorePart(what=text, score=score, source=source, rule=rule)
+
+    def _failed_check(self, location: RuledLocation, node: Node) -> str:
+        """Describe a check that the constraint reads and that fails on `node`."""
+        read = {each.attribute for each in expressions_in(location.when)}
+        for each in self.context.state.status.attributes_on(NodeName(node.name)):
+            if each.value == "0" and each.name in (*read, location.score_attribute):
+                name = ResourceName(each.writer.partition(":")[0])
+                check = self.context.primitives.get(name)
+                if check is not None and str(check.agent) in _CHECK_AGENTS:
+                    return check_failure(name)
+        return ""
+
+    def lost_preference(self, resource: Resource, node: Node) -> Reason | None:
+        """Return the failed check that lowers a score on `node`, if there is one."""
+        if self.context.state.status.moves:
+            return None
+        names = (resource.top.id, base_name(resource))
+        for each in self._ruled.values():
+            if each.resource in names and (text := self._failed_check(each, node)):
+                text = f"{node.name}: {text}"
+                return Reason(text=text, rule="PLC-16", source=each.name)
+        return None
 
     def _describe_colocation(self, constraint: Colocation, score: int) -> str:
         """Describe a colocation's effect on its dependent resource on a node."""
@@ -115,6 +149,8 @@ class PlacementReasons:
             return against
         here = resource.table.scores.get(current, 0)
         there = resource.table.scores.get(new, 0)
+        if there < INFINITY and (check := self.lost_preference(resource, current)):
+            return check
         if there > here:
             scores = f"{score_text(there)} vs {score_text(here)}"
             text = f"{new.name} scores higher ({scores})"

@@ -25,6 +25,7 @@ from clusterd.daemon.event_loop import EventLoop
 from clusterd.daemon.identity import IdentityFileError
 from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.membership.startup import UnusableDataError
+from clusterd.daemon.monitoring.alerts import send_problem_alerts
 from clusterd.daemon.monitoring.http_server import HttpServer
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload.daemon import Reloader, ReloadRecord
@@ -182,10 +183,16 @@ async def _serve(
     journal.log(
         Note(name="started", level=Level.NOTICE, text=_startup_message(lifecycle))
     )
+    alerts = asyncio.create_task(
+        send_problem_alerts(
+            backend, lambda: lifecycle.any_engine, paths.alerts, journal.log
+        )
+    )
     status = 0
     try:
         status = await ended
     finally:
+        alerts.cancel()
         if status == _DISK_FULL:
             reloader.cancel()
         elif not reloader.is_ready:

@@ -1,184 +1,180 @@
-"""`clusterd_alerts`: deliver cluster events to a command or a webhook URL.
+"""`clusterd_alerts`: deliver the history's events and failovers for an `Alert`.
 
-The position in the event stream is stored as a cluster attribute, so delivery resumes
-on another node after a failover. No event is skipped, but one may be delivered twice.
+Each target's position in the history is stored as a cluster attribute, so delivery
+resumes on another node after a failover. No event is skipped, but one may be delivered
+twice. The daemons send the problems; see `views.alerts.problems`.
 """
 
-import json
-import shlex
-import subprocess
 import sys
+import threading
 import time
-import urllib.request
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from clusterd.api.client import ApiError, LocalClient
+from clusterd.tools.alert_targets import deliver
 from clusterd.tools.call import Call
-from clusterd.views.legacy_text import entry_operation
+from clusterd.views.alerts.failovers import FailoverFinder
+from clusterd.views.alerts.messages import (
+    PROBLEM,
+    TARGETS,
+    AlertDocument,
+    is_position_entry,
+    position_names,
+)
+from clusterd.views.alerts.outbox import Outbox
 
 if TYPE_CHECKING:
     from clusterd.state.documents import HistoryDocument
 
-DELIVERY_TIMEOUT = 30.0
-"""Seconds for a command or URL; the same as for Pacemaker's alert agents."""
-RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
-"""Seconds to wait after each failed delivery attempt."""
-_NODES = {"node-online": "member", "node-lost": "lost"}
-_FENCING = ("fencing", "fenced", "fencing-failed")
+PAUSE = 0.25
+"""Seconds between reads of a growing history, so that a burst becomes one message."""
+_RECONNECT_DELAY = 1.0
+_PARAMETER = "OCF_RESKEY_"
 
 
 def clusterd_alerts(call: Call) -> None:
-    """Deliver events until killed. Options: --command, --url, --events, --trouble."""
-    options = dict(zip(call.arguments[::2], call.arguments[1::2], strict=True))
-    kinds = frozenset(options["--events"].split())
-    error_file = Path(options["--trouble"])
-    follower = EventFollower(
-        LocalClient(call.api.path, f"agent {call.agent}"), f"alerts-{call.agent}"
-    )
-    for event in follower.events(kinds):
-        alert = {"cluster": follower.cluster, **event}
-        if not any(
-            _deliver(alert, options, error_file) or _back_off(each)
-            for each in RETRY_DELAYS
-        ):
-            _log_error(
-                f"alert dropped after {len(RETRY_DELAYS)} failed attempts:"
-                f" {event['text']}"
-            )
+    """Deliver events until killed.
+
+    The agent's parameters and `trouble`, the file for delivery errors, are options such
+    as `--events`, or variables such as `OCF_RESKEY_url`, which `ps` does not show.
+    """
+    words = call.arguments
+    given = (*call.environment.items(), *zip(words[::2], words[1::2], strict=True))
+    params = {
+        name.removeprefix(_PARAMETER).removeprefix("--"): value
+        for name, value in given
+        if name.startswith((_PARAMETER, "--"))
+    }
+    errors: dict[str, str] = {}
+    lock, crash = threading.Lock(), Future[None]()
+
+    def send(target: str, alert: AlertDocument) -> bool:
+        if error := deliver(alert, target, params):
+            _log_error(f"cannot deliver to `{target}`: {error}")
+        with lock:
+            errors[target] = error and f"`{target}`: {error}"
+            if text := "; ".join(filter(None, errors.values())):
+                Path(params["trouble"]).write_text(text)
+            else:
+                Path(params["trouble"]).unlink(missing_ok=True)
+        return not error
+
+    def follow(follower: EventFollower) -> None:
+        try:
+            follower.run()
+        except Exception as error:  # noqa: BLE001  # The monitor must find it stopped.
+            crash.set_exception(error)
+
+    targets = [each for each in TARGETS if params.get(each)]
+    names = position_names(call.agent, targets)
+    client = LocalClient(call.api.path, f"agent {call.agent}")
+    for target, name in names.items():
+        kinds = frozenset(params["events"].split())
+        positions = name, names[targets[0]]
+        follower = EventFollower(client, positions, kinds, partial(send, target))
+        threading.Thread(target=follow, args=(follower,), daemon=True).start()
+    crash.result()
 
 
 class EventFollower:
-    """Yields each event once, across restarts of the daemon and of this process."""
+    """Sends each event once to one target, across restarts of daemon and process."""
 
-    def __init__(self, client: LocalClient, name: str) -> None:
+    def __init__(
+        self,
+        client: LocalClient,
+        names: tuple[str, str],
+        kinds: frozenset[str],
+        send: Callable[[AlertDocument], bool],
+    ) -> None:
+        """`names` are the position's attribute, and the one a new target copies."""
         self._client = client
-        self._name = name
-        self._position = (0, 0)
+        self._names = names
+        self._kinds = kinds
+        self._send = send
+        self._cluster = ""
+        self._start: tuple[int, int] | None = None
         """The last delivered log index, and how many of its events were delivered:
         one log entry can produce several."""
-        self.cluster = ""
+        self._unsaved: tuple[int, int] | None = None
+        self._read_index = 0
+        self._failovers = FailoverFinder()
+        # A filter without problems may be older than merged messages.
+        self._outbox = Outbox[tuple[int, int]](merges=PROBLEM in kinds)
 
-    def events(self, kinds: frozenset[str]) -> Iterator["HistoryDocument"]:
-        """Yield matching events forever; requesting the next acknowledges the last."""
+    def run(self) -> None:
+        """Deliver forever."""
         while True:
             try:
-                self._load_position()
-                yield from self._follow(kinds)
+                if not self.step():
+                    self._wait()
             except ApiError as error:
                 _log_error(str(error))
-                time.sleep(RETRY_DELAYS[0])
+                time.sleep(_RECONNECT_DELAY)
 
-    def _follow(self, kinds: frozenset[str]) -> Iterator["HistoryDocument"]:
-        index, delivered = self._position
-        left = delivered
-        arguments = {"follow": True, "since_index": index - 1}
-        with self._client.stream("events", arguments, endless=True) as stream:
-            for each in stream:
-                event = cast("HistoryDocument", each)
-                if event["kind"] not in kinds:
-                    continue
-                if event["index"] != index:
-                    index, delivered, left = event["index"], 0, 0
-                if left:
-                    left -= 1
-                    continue
-                yield event
-                delivered += 1
-                self._save_position((index, delivered))
+    def step(self) -> bool:
+        """Send one message if any is due, and tell whether one was. Raises ApiError."""
+        self._read(self._start or self._load_position())
+        alert = self._outbox.take(time.monotonic())
+        if alert is not None:
+            is_sent = self._send(alert)
+            if done := self._outbox.finish(time.monotonic(), is_delivered=is_sent):
+                self._unsaved = done[-1]
+                if not is_sent:
+                    _log_error(f"alert dropped after the last retry: {alert['text']}")
+        if self._unsaved is not None:
+            self._save_position(self._unsaved)
+        return alert is not None
 
-    def _load_position(self) -> None:
-        """Resume at the stored position, unless this process is already further."""
-        status = cast("Mapping[str, object]", self._client.request("status"))
-        self.cluster = str(status["cluster"])
-        query = {"name": self._name, "kind": "cluster"}
-        answer = self._client.request("attributes", query)
+    def _wait(self) -> None:
+        if not self._outbox:
+            arguments = {"follow": True, "since_index": self._read_index}
+            with self._client.stream("events", arguments, endless=True) as stream:
+                next(iter(stream), None)
+        time.sleep(PAUSE)
+
+    def _read(self, start: tuple[int, int]) -> None:
+        """Queue the new events. Those before `start` may explain a later failover."""
+        with self._client.stream("events", {"since_index": self._read_index}) as stream:
+            entries = cast("list[HistoryDocument]", [*stream])
+        count = 0
+        for entry in entries:
+            if entry["index"] != self._read_index:
+                self._read_index, count = entry["index"], 0
+            if is_position_entry(entry):
+                continue
+            for event in filter(None, (entry, self._failovers.read(entry))):
+                if event["kind"] in self._kinds:
+                    count += 1
+                    if (place := (entry["index"], count)) > start:
+                        alert = cast(
+                            "AlertDocument", {"cluster": self._cluster} | event
+                        )
+                        self._outbox.add(alert, place, time.monotonic())
+
+    def _load_position(self) -> tuple[int, int]:
+        """Resume at the stored position; without one, begin now."""
+        status = cast("Mapping[str, Any]", self._client.request("status"))
+        answer = self._client.request("attributes", {"kind": "cluster"})
         found = cast("Mapping[str, list[Mapping[str, str]]]", answer)["attributes"]
-        if found:
-            index, _, delivered = found[0]["value"].partition(":")
-            self._position = max(self._position, (int(index), int(delivered)))
-        elif not self._position[0]:
-            self._save_position((int(str(status["index"])) + 1, 0))
+        values = {each["name"]: each["value"] for each in found}
+        self._cluster, start = status["cluster"], (status["index"] + 1, 0)
+        if stored := values.get(self._names[0]) or values.get(self._names[1]):
+            index, _, delivered = stored.partition(":")
+            # A restored backup has the positions of another log.
+            start = min(start, (int(index), int(delivered)))
+        self._start = self._unsaved = start
+        return start
 
     def _save_position(self, place: tuple[int, int]) -> None:
-        """Save the position in memory and, if there is quorum, in the cluster."""
-        self._position = place
-        value = f"{place[0]}:{place[1]}"
-        attribute = {"name": self._name, "value": value, "kind": "cluster"}
-        self._client.request("attribute-set", {**attribute, "agent": self._name})
-
-
-def _back_off(seconds: float) -> bool:
-    time.sleep(seconds)
-    return False
-
-
-def _deliver(
-    event: Mapping[str, object], options: Mapping[str, str], error_file: Path
-) -> bool:
-    """Deliver an event; record a failure in a file that the agent's monitor reads."""
-    body = json.dumps(event).encode()
-    targets: dict[str, Callable[[], None]] = {
-        "--url": lambda: _post(options["--url"], body),
-        "--command": lambda: _run(options["--command"], body, event),
-    }
-    try:
-        for option, send in targets.items():
-            if options.get(option):
-                send()
-    except (OSError, subprocess.SubprocessError) as error:
-        _log_error(str(error))
-        error_file.write_text(str(error))
-        return False
-    error_file.unlink(missing_ok=True)
-    return True
-
-
-def _post(url: str, body: bytes) -> None:
-    head = {"Content-Type": "application/json", "User-Agent": "clusterd"}
-    request = urllib.request.Request(url, body, head)  # noqa: S310  # The agent checks it.
-    with urllib.request.urlopen(request, timeout=DELIVERY_TIMEOUT):  # noqa: S310
-        pass
-
-
-def _run(command: str, body: bytes, event: Mapping[str, object]) -> None:
-    subprocess.run(  # noqa: S603  # Configured by the administrator.
-        shlex.split(command),
-        input=body,
-        env={
-            "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
-            "LC_ALL": "C",
-            **alert_environment(event),
-        },
-        timeout=DELIVERY_TIMEOUT,
-        check=True,
-    )
-
-
-def alert_environment(
-    event: Mapping[str, object], prefix: str = "CRM_alert_"
-) -> dict[str, str]:
-    """Return the environment variables that Pacemaker's alert agents expect."""
-    kind, wall = str(event["kind"]), float(str(event["at_wall"]))
-    found = {
-        "node": event["node"],
-        "desc": event["text"],
-        "timestamp": time.strftime("%H:%M:%S", time.localtime(wall)),
-        "timestamp_epoch": int(wall),
-        "version": "2.1.5",
-    }
-    if kind in _NODES:
-        found |= {"kind": "node", "desc": _NODES[kind]}
-    elif kind in _FENCING:
-        found |= {"kind": "fencing", "rc": int(kind == "fencing-failed")}
-    elif event["resource"]:
-        request = kind.removesuffix("-ended").removesuffix("-halted")
-        task = entry_operation(cast("HistoryDocument", event)) or request
-        failed = kind in ("failed", "notification-failed")
-        found |= {"kind": "resource", "rsc": event["resource"], "task": task}
-        found |= {"rc": int(failed), "desc": event["cause"] if failed else "ok"}
-    return {f"{prefix}{name}": str(value) for name, value in found.items()}
+        name, value = self._names[0], f"{place[0]}:{place[1]}"
+        attribute = {"name": name, "value": value, "kind": "cluster"}
+        agent = self._client.author.removeprefix("agent ")
+        self._client.request("attribute-set", {**attribute, "agent": agent})
+        self._unsaved = None
 
 
 def _log_error(text: str) -> None:

@@ -330,9 +330,10 @@ def _follow_events(call: Call, options: "dict[str, str]", index: int) -> None:
 def _notify(event: "HistoryDocument", options: "dict[str, str]") -> None:
     import subprocess  # noqa: PLC0415
 
-    from clusterd.tools import alerts  # noqa: PLC0415
+    from clusterd.tools import alert_targets  # noqa: PLC0415
+    from clusterd.views.alerts.messages import DELIVERY_TIMEOUT  # noqa: PLC0415
 
-    environment = alerts.alert_environment(event, "CRM_notify_")
+    environment = alert_targets.alert_environment(event, "CRM_notify_")
     kinds = ("resource", "fencing") if "fencing" in options else ("resource",)
     if environment.get("CRM_notify_kind") not in kinds:
         return
@@ -343,7 +344,7 @@ def _notify(event: "HistoryDocument", options: "dict[str, str]") -> None:
         subprocess.run(  # noqa: S603  # Configured by the administrator.
             [options["program"]],
             env=fixed | environment,
-            timeout=alerts.DELIVERY_TIMEOUT,
+            timeout=DELIVERY_TIMEOUT,
             check=False,
         )
     except (OSError, subprocess.SubprocessError):

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from clusterd.model.names import InstanceName, history_name
 from clusterd.state.documents import HistoryDocument, IncidentDocument
+from clusterd.views.alerts.messages import is_position_entry
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 INCIDENT_GAP = 2.0
@@ -55,6 +56,8 @@ def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
     found: list[_Incident] = []
     latest: _Incident | None = None
     for entry in entries:
+        if is_position_entry(entry):
+            continue
         incident = _find_incident(entry, found, latest)
         if incident is None:
             incident = _Incident()

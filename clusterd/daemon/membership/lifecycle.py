@@ -383,7 +383,7 @@ class Lifecycle:
             self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))
         self._delete([paths.address_overrides, paths.removal, paths.secret_index])
-        self._delete(_all_files(paths.secrets / STAGED))
+        self._delete([*_all_files(paths.secrets / STAGED), paths.alerts])
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files, paths.view])

@@ -1,56 +1,157 @@
-"""Alert delivery: event following and the alert agent environment."""
+"""Alert delivery: event following, the targets and the alert agent environment."""
 
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
+from typing import cast
 
-from clusterd.api.client import LocalClient
+import pytest
+
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.state.command import Configure
-from clusterd.tools.alerts import EventFollower, alert_environment
-from scripts.lab.waiting import wait_until
+from clusterd.tools.alert_targets import alert_environment, deliver
+from clusterd.tools.alerts import EventFollower
+from clusterd.views.alerts.messages import AlertDocument
+from clusterd.views.alerts.senders import abandoned_positions
+from clusterd.views.incidents import incidents
+from clusterd.views.status import history_since
+from tests.fakes.alert_receivers import Smtp, Webhook, receiving
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 
-KINDS = frozenset({"configured"})
 EVENT = {
+    "cluster": "prod",
+    "kind": "failed",
     "at_wall": 1_700_000_000.0,
     "node": "n1",
     "resource": "db",
     "text": "start of db failed on n1",
     "cause": "no disk",
 }
+ALERT = cast("AlertDocument", EVENT)
 
 
-def _configure(server: ApiServerThread) -> None:
-    """Commit a new configuration version, which produces an event."""
-    backend = server.backend
-    change = Configure(text="t", configuration=backend.replicated.configuration)
-    server.on_loop(lambda: backend.commit(change))
+class Site:
+    """A served fake cluster, and the texts that its followers have sent."""
+
+    def __init__(self, server: ApiServerThread, path: str) -> None:
+        self.server, self.path = server, path
+        self.sent: list[str] = []
+
+    def follower(self, kinds: str = "configured", suffix: str = "") -> EventFollower:
+        """Return a follower that has loaded its position."""
+
+        def send(alert: AlertDocument) -> bool:
+            self.sent.append(alert["text"])
+            return True
+
+        client, names = (
+            LocalClient(self.path, "agent a"),
+            (f"alerts-a{suffix}", "alerts-a"),
+        )
+        follower = EventFollower(client, names, frozenset(kinds.split()), send)
+        follower.step()
+        return follower
+
+    def configure(self, times: int = 1) -> None:
+        """Commit new configuration versions, which produce events."""
+        backend = self.server.backend
+        change = Configure(text="t", configuration=backend.replicated.configuration)
+        for _ in range(times):
+            self.server.on_loop(lambda: backend.commit(change))
 
 
-def test_event_is_not_repeated_when_position_cannot_be_saved(tmp_path: Path) -> None:
-    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+@pytest.fixture
+def site(tmp_path: Path) -> Iterator[Site]:
     path = str(tmp_path / "api.sock")
-    with (
-        ApiServerThread(backend, path).serving() as server,
-        ThreadPoolExecutor() as pool,
-    ):
-        events = EventFollower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
-        first = pool.submit(next, events)
-        wait_until(
-            "the follower's position",
-            lambda: server.on_loop(lambda: backend.replicated.status.attributes),
-        )
-        assert not first.done(), "earlier events must not be delivered"
-        _configure(server)
-        text = first.result(20)["text"]
-        server.on_loop(lambda: setattr(backend, "has_quorum", False))
-        second = pool.submit(next, events)
-        _configure(server)
+    with ApiServerThread(
+        FakeBackend.with_nodes("n1", "n2", "n3"), path
+    ).serving() as up:
+        yield Site(up, path)
 
-        assert (text, second.result(20)["text"]) == (
-            "configuration v2",
-            "configuration v3",
-        )
+
+def test_event_is_not_repeated_when_position_cannot_be_saved(site: Site) -> None:
+    follower = site.follower()
+    site.server.on_loop(lambda: setattr(site.server.backend, "has_quorum", False))
+
+    for _ in range(2):
+        site.configure()
+        for _ in range(2):
+            with suppress(ApiError):
+                follower.step()
+
+    assert site.sent == ["configuration v2", "configuration v3"]
+
+
+def test_successor_and_new_target_resume_at_the_stored_position(site: Site) -> None:
+    first = site.follower()
+    site.configure(2)
+    first.step()
+
+    site.follower(suffix="/command")
+    site.follower()
+
+    assert site.sent == ["configuration v2", *["configuration v3"] * 2]
+
+
+@pytest.mark.parametrize(
+    ("kinds", "count"), [("configured", 8), ("configured problem", 1)]
+)
+def test_burst_is_merged_unless_the_filter_lacks_problems(
+    site: Site, kinds: str, count: int
+) -> None:
+    follower = site.follower(kinds)
+    site.configure(8)
+
+    while follower.step():
+        pass
+
+    assert len(site.sent) == count
+
+
+def test_position_is_no_event_or_incident_and_ends_with_its_resource(
+    site: Site,
+) -> None:
+    follower = site.follower("attribute")
+
+    assert not follower.step()
+    state = site.server.backend.replicated
+    assert "alerts-a" not in str(incidents(history_since(state)))
+    assert [each.name for each in abandoned_positions(state)] == ["alerts-a"]
+
+
+def test_mail_has_a_subject_on_one_line_and_every_merged_alert() -> None:
+    other = {**ALERT, "text": "n2 is lost", "cause": ""}
+    alert = cast(
+        "AlertDocument", {**ALERT, "text": "é\nb", "more": [other], "count": 5}
+    )
+    with receiving(Smtp) as server:
+        params = {"mail_to": "a@example.org, b@example.org"}
+        assert not deliver(alert, "mail_to", {**params, "smtp_server": server.address})
+
+    (mail,) = server.received
+    assert mail["Subject"] == "[prod] é b"
+    assert mail["To"] == params["mail_to"]
+    for words in ("cause: no disk", "n2 is lost", "3 more"):
+        assert words in mail.get_content()
+
+
+def test_errors_name_the_cause_but_no_url_or_command() -> None:
+    with receiving(Webhook) as hook, receiving(Smtp) as mail:
+        hook.is_down = mail.is_down = True
+        url = f"http://{hook.address}/token"
+        errors = [
+            deliver(ALERT, "url", {"url": url}),
+            deliver(ALERT, "url", {"url": f"{url} token"}),
+            deliver(ALERT, "command", {"command": "false token"}),
+            deliver(ALERT, "command", {"command": "/no/token"}),
+            deliver(ALERT, "mail_to", {"mail_to": "a@b", "smtp_server": mail.address}),
+        ]
+
+    assert errors[0] == "HTTP status 503"
+    assert "421" in errors[-1]
+    assert all(errors)
+    assert "token" not in str(errors)
 
 
 def test_environment_matches_pacemaker_alert_agents() -> None:
@@ -63,3 +164,21 @@ def test_environment_matches_pacemaker_alert_agents() -> None:
     assert failed["CRM_alert_desc"] == "no disk"
     assert (lost["CRM_alert_kind"], lost["CRM_alert_desc"]) == ("node", "lost")
     assert "CRM_alert_kind" not in other
+
+
+@pytest.mark.parametrize(
+    ("kind", "resource", "expected"),
+    [
+        ("problem", "db", ("resource", "1")),
+        ("resolved", "", ("node", "0")),
+        ("failover", "db", ("resource", "0")),
+        ("self-reset", "", ("fencing", "0")),
+    ],
+)
+def test_environment_has_a_kind_and_the_text(
+    kind: str, resource: str, expected: tuple[str, str]
+) -> None:
+    found = alert_environment({**EVENT, "kind": kind, "resource": resource})
+
+    assert (found["CRM_alert_kind"], found["CRM_alert_rc"]) == expected
+    assert found["CRM_alert_desc"] == EVENT["text"]

@@ -19,7 +19,7 @@ from clusterd.model.history import Decision
 from clusterd.state.command import Configure, Intend
 from clusterd.state.documents import ProblemKind
 from clusterd.state.formats import FORMAT_2, FORMAT_3
-from clusterd.tools.alerts import alert_environment
+from clusterd.tools.alert_targets import alert_environment
 from clusterd.views import failures, problem_document, problems
 from clusterd.views.incidents import entry_concerns, incidents
 from clusterd.views.legacy_text import entry_operation, entry_subjects, problem_kind

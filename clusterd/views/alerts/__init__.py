@@ -1,0 +1,1 @@
+"""What an `Alert` resource sends, when, and from which node."""

@@ -1,0 +1,444 @@
+"""Which alerts are sent, by which node, and in how many messages."""
+
+import json
+from dataclasses import replace
+from typing import cast
+
+import pytest
+
+from clusterd import __version__
+from clusterd.coordinator.progress import decisions_of
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.names import NodeName
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import Hold, HoldKind
+from clusterd.policy.plan import plan
+from clusterd.state.command import Command, Intend, Record, SetAttributes, SetHold
+from clusterd.state.documents import ProblemDocument, ProblemKind
+from clusterd.state.local_view import LocalView
+from clusterd.state.reply import Reply
+from clusterd.views.alerts.failovers import FailoverFinder
+from clusterd.views.alerts.messages import AlertDocument
+from clusterd.views.alerts.outbox import Outbox
+from clusterd.views.alerts.problems import OBSERVED, ProblemAlerts
+from clusterd.views.alerts.senders import configured_alerts, sender
+from clusterd.views.problem_document import problem
+from clusterd.views.status import history_since
+from tests.fakes.backend import FakeBackend
+
+NODES = ("n1", "n2", "n3")
+PAGER = """\
+nodes: {n1: {}, n2: {}, n3: {}}
+resources:
+  pager: {agent: clusterd:Alert, params: {command: "true"}}
+constraints:
+  location: [{resource: pager, prefers: n2}]
+"""
+CONFIGURATION = """\
+nodes: {n1: {}, n2: {}, n3: {}}
+resources:
+  vip: {agent: clusterd:Dummy, operations: {monitor: {interval: 10s}}}
+  web: {agent: clusterd:Dummy}
+  ready: {agent: clusterd:Check, params: {command: "true"}}
+  db: {agent: clusterd:Stateful}
+groups:
+  site: {members: [vip, web]}
+clones:
+  checks: {resource: ready}
+  dbs: {resource: db, promotable: true}
+constraints:
+  location: [{resource: site, prefers: n1, score: 10}, CHECK]
+"""
+
+
+def _problem(
+    kind: str = "host-new", what: str = "vip", **more: object
+) -> ProblemDocument:
+    found = problem(cast("ProblemKind", kind), "warning", what, f"{what} is bad")
+    return cast("ProblemDocument", {**found, **more})
+
+
+def _hold(backend: FakeBackend, kind: HoldKind, node: str, name: str = "") -> None:
+    hold = Hold(kind=kind, node=NodeName(node), resource=name or None)  # type: ignore[arg-type]
+    backend.commit(SetHold(hold=replace(hold, author="alice", since_wall=backend.wall)))
+    backend.settle()
+
+
+class Cluster:
+    """Each node's `ProblemAlerts` on one log, and a receiver."""
+
+    def __init__(self, text: str = PAGER) -> None:
+        self.backend = FakeBackend.with_nodes(*NODES, text=text)
+        state = self.backend.replicated
+        members = tuple(replace(e, version=__version__) for e in state.members)
+        self.backend.replicated = replace(state, members=members)
+        self.now = 0.0
+        self.nodes = {name: ProblemAlerts(NodeName(name), "", 0.0) for name in NODES}
+        self.shared: list[ProblemDocument] = []
+        self.local: dict[str, list[ProblemDocument]] = {name: [] for name in NODES}
+        self.cut_off: set[str] = set()
+        self.is_down = False
+        self.messages: list[AlertDocument] = []
+        assert self.run(6) == []
+
+    def restart(self, name: str) -> None:
+        """Replace a node's daemon."""
+        stored = self.nodes[name].to_store()
+        self.nodes[name] = ProblemAlerts(NodeName(name), stored, self.now)
+
+    def run(self, seconds: int = 8) -> list[str]:
+        """Let time pass; return `SENDER KIND WHAT` for each message."""
+        sent: list[str] = []
+        for _ in range(seconds):
+            self.now += 1
+            for name in self.nodes:
+                sent += self._step(name)
+        return sent
+
+    def _step(self, name: str) -> list[str]:
+        alerts, state, sent = self.nodes[name], self.backend.replicated, []
+        local = LocalView(node=NodeName(name), has_quorum=True, freshness=0.0)
+        shared = self.shared
+        if name in self.cut_off:
+            local = replace(local, has_quorum=False)
+            shared = [{**each, "last_known": True} for each in shared]
+        own = [*shared, *self.local[name]]
+        alerts.update(state, local, own, self.shared, (self.now, self.now))
+        for channel in alerts.channels.values():
+            while alert := channel.outbox.take(self.now):
+                channel.finish(state, self.now, is_delivered=not self.is_down)
+                if not self.is_down:
+                    self.messages.append(alert)
+                    sent.append(f"{name} {alert['kind']} {alert['problem']['what']}")
+        if changes := alerts.attribute_changes(state):
+            self.backend.commit(SetAttributes(changes=changes, agent="alerts"))
+        return sent
+
+
+def test_new_kind_is_sent_once_at_each_end_without_writes_between() -> None:
+    cluster = Cluster()
+    history = cluster.backend.replicated.history
+
+    cluster.shared = [_problem()]
+    assert cluster.run(4) == ["n2 problem vip"]
+    index = cluster.backend.replicated.index
+    cluster.shared = [_problem(text="vip is still bad")]
+    assert (cluster.run(100), cluster.backend.replicated.index) == ([], index)
+    cluster.shared = []
+    assert cluster.run(4) == ["n2 resolved vip"]
+    assert cluster.backend.replicated.history == history
+
+
+def test_brief_and_planned_problems_and_brief_gaps_are_not_sent() -> None:
+    cluster = Cluster()
+    lasting = _problem(what="db")
+    cluster.shared = [lasting]
+    cluster.run()
+
+    for problems in ([_problem()], [_problem(planned=True), lasting]) * 3:
+        cluster.shared = problems
+        assert cluster.run(2) == []
+    assert cluster.run() == []
+
+
+def test_problem_is_sent_again_only_if_it_grows() -> None:
+    cluster = Cluster()
+    steps: list[tuple[dict[str, object], int]] = [
+        ({"nodes": ["n1"]}, 1),
+        ({"nodes": ["n1", "n2"]}, 1),
+        ({"nodes": ["n1"]}, 0),
+        ({"nodes": ["n1", "n2"]}, 1),
+        ({"severity": "error"}, 1),
+        ({}, 0),
+        ({"severity": "error"}, 0),
+    ]
+
+    for fields, count in steps:
+        cluster.shared = [_problem("host-new", "vip", **fields)]
+        assert cluster.run() == ["n2 problem vip"] * count, fields
+
+
+def test_end_of_one_kind_names_the_problem_that_replaces_it() -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem()]
+    cluster.run()
+
+    cluster.shared = [_problem("host-other", text="vip has failed")]
+
+    assert cluster.run() == ["n2 problem vip", "n2 resolved vip"]
+    assert cluster.messages[-1]["text"].endswith("remaining: vip has failed")
+
+
+def test_local_problems_are_sent_once_even_from_a_banned_node() -> None:
+    cluster = Cluster()
+    _hold(cluster.backend, HoldKind.BAN, "n3", "pager")
+    cluster.local = {name: [_problem(what="ca")] for name in NODES}
+    cluster.local["n3"].append(_problem(what="link"))
+
+    assert sorted(cluster.run()) == ["n2 problem ca", "n2 problem link"]
+    assert cluster.messages[-1]["node"] == "n3"
+    _hold(cluster.backend, HoldKind.STANDBY, "n2")
+    cluster.restart("n3")
+    assert cluster.run(20) == []
+    cluster.local["n3"] = []
+    assert cluster.run() == ["n1 resolved link"]
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+def test_end_is_sent_by_the_successor_of_a_lost_sender(*, is_restarted: bool) -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem(), _problem(what="db")]
+    cluster.run()
+
+    del cluster.nodes["n2"], cluster.shared[0]
+    cluster.backend.lose("n2")
+    for name in cluster.nodes if is_restarted else ():
+        cluster.restart(name)
+
+    assert cluster.run() == ["n1 resolved vip"]
+
+
+def test_end_is_sent_if_the_sender_fails_during_the_delivery() -> None:
+    cluster = Cluster()
+    cluster.is_down, cluster.shared = True, [_problem(), _problem(what="db")]
+    cluster.run()
+
+    del cluster.nodes["n2"], cluster.shared[0]
+    cluster.run()
+    cluster.backend.lose("n2")
+    cluster.is_down = False
+
+    assert cluster.run() == ["n1 problem db", "n1 resolved vip"]
+
+
+def test_node_without_quorum_sends_only_its_own_problems() -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem()]
+    cluster.run()
+
+    cluster.cut_off = set(NODES)
+    cluster.shared.append(_problem(what="db"))
+    cluster.local["n3"] = [_problem("no-quorum", "quorum")]
+    assert cluster.run() == ["n3 problem quorum"]
+    cluster.restart("n3")
+    assert cluster.run(100) == []
+    cluster.cut_off, cluster.local["n3"] = set(), []
+    assert sorted(cluster.run()) == ["n2 problem db", "n3 resolved quorum"]
+
+
+def test_new_daemon_waits_a_minute_for_quorum() -> None:
+    cluster = Cluster()
+    cluster.restart("n1")
+    cluster.cut_off, cluster.local["n1"] = {"n1"}, [_problem("no-quorum", "quorum")]
+
+    assert cluster.run(55) == []
+    assert cluster.run(10) == ["n1 problem quorum"]
+
+
+@pytest.mark.parametrize(
+    "setting", ['"true"}, meta: {target-role: Stopped', '"true", events: failed']
+)
+def test_stopped_or_filtered_alert_sends_no_problem(setting: str) -> None:
+    cluster = Cluster(PAGER.replace('"true"', setting))
+    cluster.shared, cluster.cut_off = [_problem()], {"n1"}
+    cluster.local["n1"] = [_problem("no-quorum", "quorum")]
+
+    assert cluster.run() == []
+
+
+def test_sender_may_be_in_standby_but_not_of_an_old_version() -> None:
+    backend = Cluster().backend
+    for name in NODES:
+        _hold(backend, HoldKind.STANDBY, name)
+    state = backend.replicated
+    (alert,) = configured_alerts(state.configuration)
+
+    assert sender(state, alert) == "n1"
+    old = state.with_member(replace(state.members[0], version="0.4.0"))
+    assert sender(old, alert) == "n2"
+
+
+def test_storm_of_problems_takes_few_messages_and_an_outage_loses_none() -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem(what=f"r{number}") for number in range(200)]
+    assert len(cluster.run()) == 1
+    assert len(json.dumps(cluster.messages[0])) < 100_000
+
+    cluster.is_down, cluster.shared = True, [_problem()]
+    cluster.run()
+    cluster.shared = []
+    cluster.run(300)
+    cluster.is_down = False
+
+    assert len(cluster.run(10)) == 1
+    assert [each["count"] for each in cluster.messages] == [200, 202]
+
+
+@pytest.mark.parametrize("value", ["[", "[1]", '{"a": 1}', '{"a": {"document": {}}}'])
+def test_malformed_attribute_is_ignored(value: str) -> None:
+    cluster = Cluster()
+    del cluster.nodes["n3"]
+    change = AttributeChange(
+        node=NodeName("n3"), name=OBSERVED, kind=AttributeKind.PRIVATE, value=value
+    )
+    cluster.backend.commit(SetAttributes(changes=(change,)))
+
+    assert cluster.run() == []
+
+
+def _alert(kind: str) -> AlertDocument:
+    return cast("AlertDocument", {"kind": kind, "text": kind})
+
+
+def test_steady_stream_is_rate_limited_and_a_rejected_kind_blocks_nothing() -> None:
+    outbox, messages, receipts = Outbox[int](), 0, []
+    for tick in range(400):
+        if tick < 200:
+            outbox.add(_alert("failed" if tick else "failover"), tick, tick / 4)
+        if alert := outbox.take(tick / 4):
+            is_accepted = alert["kind"] == "failed"
+            receipts += outbox.finish(tick / 4, is_delivered=is_accepted)
+            messages += is_accepted
+
+    assert receipts == [*range(200)]
+    assert messages < 40
+
+
+def test_without_merging_an_alert_is_dropped_after_four_attempts() -> None:
+    outbox = Outbox[int](merges=False)
+    outbox.add(_alert("failed"), 1, 0)
+
+    results = [
+        outbox.finish(now, is_delivered=False) for now in range(60) if outbox.take(now)
+    ]
+
+    assert results == [[], [], [], [1]]
+
+
+class DecidingBackend(FakeBackend):
+    """Also records the decisions of each transition, as the coordinator does."""
+
+    transition = ""
+
+    def settle(self) -> None:
+        """Execute transitions until the cluster has converged."""
+        for _ in range(20):
+            planned = plan(self.replicated.view(has_quorum=True, now_wall=self.wall))
+            self.transition = f"t{self.replicated.index}"
+            decisions = tuple(decisions_of(planned))
+            self.commit(Intend(decisions=decisions, wall=self.wall))
+            done: set[int] = set()
+            numbers = {each.number for each in planned.actions}
+            for action in planned.actions:
+                if numbers.intersection(action.after) <= done and self._do(action):
+                    done.add(action.number)
+            if not numbers:
+                return
+        raise AssertionError("the cluster does not converge")
+
+    def commit(self, command: Command, request: str = "") -> Reply:
+        """Apply a command; operations belong to the current transition."""
+        if isinstance(command, Intend):
+            name = self.transition
+            operations = tuple(replace(e, transition=name) for e in command.operations)
+            command = replace(command, transition=name, operations=operations)
+        return super().commit(command, request)
+
+
+class Site:
+    """A group with a check and a promotable clone, all on n1."""
+
+    def __init__(self, check: str = "{resource: site, check: ready}") -> None:
+        text = CONFIGURATION.replace("CHECK", check)
+        self.backend = DecidingBackend.with_nodes(*NODES, text=text)
+        self.check(n1=1, n2=1, n3=1)
+        self.backend.rate("db", n1=10, n2=5, n3=1)
+        self.first_index = self.backend.replicated.index
+        self.backend.wall += 100
+
+    def check(self, **values: int) -> None:
+        """Publish results of the check."""
+        kind = AttributeKind.TRANSIENT
+        changes = tuple(
+            AttributeChange(node=NodeName(k), name="ready", kind=kind, value=str(v))
+            for k, v in values.items()
+        )
+        self.backend.commit(
+            SetAttributes(changes=changes, agent="ready", author="agent ready")
+        )
+        self.backend.settle()
+
+    def failovers(self, *, has_old_history: bool = True) -> list[str]:
+        """Return the sorted texts of the failovers."""
+        finder, since = FailoverFinder(), 0 if has_old_history else self.first_index
+        entries = history_since(self.backend.replicated, limit=500)
+        found = (finder.read(each) for each in entries if each["index"] > since)
+        return sorted(e["text"].removeprefix("failover: ") for e in found if e)
+
+
+@pytest.mark.parametrize("score", ["", ", score: 1000", ", score: -1000"])
+def test_failed_check_is_a_failover_that_names_it(score: str) -> None:
+    site = Site(f"{{resource: site, check: ready{score}}}")
+
+    site.check(n1=0, n3=0)
+    site.check(n1=1)
+
+    assert site.failovers() == [
+        f"{name} moved from n1 to n2: n1: check ready fails" for name in ("vip", "web")
+    ]
+
+
+@pytest.mark.parametrize("has_old_history", [True, False])
+def test_lost_node_is_a_failover_of_its_resources_and_roles(
+    *, has_old_history: bool
+) -> None:
+    site = Site()
+
+    site.backend.lose("n1")
+    site.backend.come_back("n1")
+
+    found = site.failovers(has_old_history=has_old_history)
+    assert [each.partition(" moved from n1 to ")[0] for each in found] == [
+        *("the promoted role of db", "vip", "web")
+    ]
+
+
+def test_failed_monitor_is_a_restart_of_the_resource_and_its_dependents() -> None:
+    site = Site()
+    history = site.backend.replicated.status.of(NodeName("n1"), "vip")  # type: ignore[arg-type]
+    assert history is not None
+    (monitor,) = history.recurring.values()
+    result = OperationResult(
+        operation_id=monitor.operation_id,
+        node=monitor.node,
+        instance=monitor.instance,
+        operation="monitor",
+        interval=monitor.interval,
+        outcome=Outcome.DONE,
+        code=ExitCode.NOT_RUNNING,
+        finished_wall=site.backend.wall,
+    )
+
+    site.backend.commit(Record(results=(result,)))
+    site.backend.settle()
+    _hold(site.backend, HoldKind.STANDBY, "n1")
+
+    assert site.failovers() == [
+        f"{name} was restarted on n1: monitor of vip failed on n1: exit 7"
+        for name in ("vip", "web")
+    ]
+
+
+@pytest.mark.parametrize("has_old_history", [True, False])
+def test_planned_work_and_the_loss_of_a_drained_node_are_no_failover(
+    *, has_old_history: bool
+) -> None:
+    site = Site()
+
+    _hold(site.backend, HoldKind.STANDBY, "n1")
+    site.backend.lose("n1")
+    site.backend.come_back("n1")
+    site.backend.rate("db", n3=50)
+    _hold(site.backend, HoldKind.BAN, "n2", "site")
+
+    assert site.failovers(has_old_history=has_old_history) == []

@@ -75,6 +75,7 @@ ProblemKind = Literal[
     "host-unexpected",
     "host-missing",
     "host-unobserved",
+    "host-alert-undelivered",
     "earlier-failure",
     "restart-loop",
     "reload-failed",

@@ -16,6 +16,7 @@ from clusterd.executor.effects import (
     Effect,
     KillAgent,
     LogNote,
+    Repaired,
     Report,
     RunAgent,
     Unwatch,
@@ -146,6 +147,8 @@ class StandaloneRun:
                 self._reported.set()
             case LogNote(note=note):
                 self._note(note)
+            case Repaired():
+                raise AssertionError("only a node's executor repairs")
 
     def _note(self, note: Note) -> None:
         self._notes.append(note)

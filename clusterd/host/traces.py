@@ -110,7 +110,7 @@ class HostTraces:
         by_kind: dict[str, list[Trace]] = {}
         for each in traces:
             by_kind.setdefault(each.kind, []).append(each)
-        found = {}
+        found: dict[Trace, str] = {}
         if ADDRESS in by_kind:
             found |= dict(_addresses(by_kind[ADDRESS]))
         if MOUNT in by_kind:

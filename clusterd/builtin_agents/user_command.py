@@ -18,7 +18,8 @@ from contextlib import suppress
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.background import in_background
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import Failed
+from clusterd.ocf.daemon import split_words
+from clusterd.ocf.faults import Failed, NotInstalled
 from clusterd.ocf.launch import owner
 from clusterd.ocf.process import MARK, read_text, remove, started_at
 from clusterd.ocf.which import SEARCH
@@ -122,6 +123,16 @@ class UserCommands:
             raise Failed(f"cannot execute `{argv[0]}`: {error.strerror}") from None
         except subprocess.SubprocessError:
             raise Failed(f"cannot switch the user or group for `{argv[0]}`") from None
+
+
+def require_programs(commands: Mapping[str, object], search: str = "") -> None:
+    """Raise NotInstalled unless this node can execute the command of each parameter."""
+    from clusterd.host.programs import program_problem  # noqa: PLC0415  # Not for monitors.
+
+    for name, command in commands.items():
+        for program in split_words(name, str(command))[:1]:
+            if problem := program_problem(program, search):
+                raise NotInstalled(f"parameter `{name}`: {problem}")
 
 
 def _account_environment(uid: int) -> dict[str, str]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from clusterd.config.import_report import ImportReport, Place
 from clusterd.config.keepalived.source import FindFiles
 from clusterd.config.keepalived.syntax import Statement
+from clusterd.model.executable import format_problem
 
 FILES_MAX = 20
 """Of one command, with those that its scripts call."""
@@ -71,7 +72,7 @@ class ScriptReader:
                     f"`{program}` could not be read here; it must be executable on"
                     " every node, and must not stop or start keepalived",
                 )
-        elif keyword in ("script", *_NOTIFY) and not _is_executable(found[1]):
+        elif keyword in ("script", *_NOTIFY) and format_problem(found[1]):
             report.refused(
                 statement.place,
                 f"`{program}` cannot be executed, because it does not begin with a"
@@ -111,11 +112,6 @@ def _program(command: str) -> str:
         return next(iter(shlex.split(command)), "")
     except ValueError:
         return ""
-
-
-def _is_executable(data: bytes) -> bool:
-    """Tell whether the kernel accepts the file; a CR belongs to the interpreter."""
-    return re.match(rb"\x7fELF|#![ \t]*/[^\r\n]+(\n|$)", data) is not None
 
 
 def _code_lines(text: str) -> list[str]:

@@ -121,7 +121,8 @@ class Paths:
     def tools(self) -> Path:
         """The directory of the `crm_*` commands that agents call.
 
-        It is not under `run`, which Debian mounts `noexec`.
+        It is not under `run`, which Debian mounts `noexec`; the commands start more
+        slowly from such a file system.
         """
         return self.data / "tools"
 

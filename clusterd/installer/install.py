@@ -25,6 +25,7 @@ from clusterd.installer.system_files import (
     DEBIAN_PREFIX,
     LOCAL,
     NEEDRESTART,
+    UFW_PROFILE,
     scripts_directory,
     system_files,
     unit_files,
@@ -57,6 +58,7 @@ def install(
         # dpkg has installed the files. Earlier copies in /etc would override them.
         manifest.forget(COMMANDS)
         manifest.forget(NEEDRESTART.parent)
+        manifest.forget(UFW_PROFILE.parent)
         if removed := manifest.remove(unit_files(data, LOCAL), {}):
             report(f"removed {removed} files of an earlier installation")
     else:

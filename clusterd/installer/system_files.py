@@ -20,6 +20,23 @@ _NEEDRESTART_EXCEPTION = b"""\
 # libraries without that, run `clusterctl node reload`.
 $nrconf{override_rc}{qr(^clusterd\\.service$)} = 0;
 """
+UFW_PROFILE = Path("etc/ufw/applications.d/clusterd")
+_UFW_PROFILE = b"""\
+[clusterd]
+title=clusterd
+description=Traffic between the nodes of a cluster, and joining
+ports=7447,7448/tcp|7447/udp
+"""
+_FIREWALLD_SERVICE = b"""\
+<?xml version="1.0" encoding="utf-8"?>
+<service>
+  <short>clusterd</short>
+  <description>Traffic between the nodes of a cluster, and joining</description>
+  <port protocol="tcp" port="7447"/>
+  <port protocol="udp" port="7447"/>
+  <port protocol="tcp" port="7448"/>
+</service>
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,15 +73,20 @@ class Layout:
     units: Path
     share: Path
     zsh: str
+    firewalld: Path
 
 
 LOCAL = Layout(
     units=Path("etc/systemd/system"),
     share=Path("usr/local/share"),
     zsh="site-functions",
+    firewalld=Path("etc/firewalld"),
 )
 DEBIAN = Layout(
-    units=Path("lib/systemd/system"), share=Path("usr/share"), zsh="vendor-completions"
+    units=Path("lib/systemd/system"),
+    share=Path("usr/share"),
+    zsh="vendor-completions",
+    firewalld=Path("usr/lib/firewalld"),
 )
 
 
@@ -85,6 +107,8 @@ def unit_files(data: PackageData, layout: Layout) -> dict[Path, Entry]:
 def system_files(data: PackageData, layout: Layout, scripts: Path) -> dict[Path, Entry]:
     """Return all files by destination; the commands link to those in `scripts`."""
     files = unit_files(data, layout) | {NEEDRESTART: File(_NEEDRESTART_EXCEPTION)}
+    files[UFW_PROFILE] = File(_UFW_PROFILE)
+    files[layout.firewalld / "services/clusterd.xml"] = File(_FIREWALLD_SERVICE)
     if scripts != "/" / COMMANDS:
         files |= {COMMANDS / name: Link(scripts / name) for name in command_names()}
     manuals = layout.share / "man/man1"

@@ -141,7 +141,7 @@ def check_addresses(
         f" {owners[ip]} uses for cluster traffic; moving it would disconnect that node"
         for primitive in loaded.configuration.primitives()
         for ip, written in dict(
-            _managed_addresses(loaded.configuration, primitive)
+            managed_addresses(loaded.configuration, primitive)
         ).items()
         if ip in owners
     ]
@@ -161,7 +161,7 @@ def cluster_addresses(
                     yield canonical(ip.partition("%")[0]), member.name
 
 
-def _managed_addresses(
+def managed_addresses(
     configuration: Configuration, primitive: Primitive
 ) -> Iterator[tuple[str, str]]:
     """Yield each address the resource may have, in canonical form and as written."""

@@ -195,6 +195,7 @@ class MembershipDocument(TypedDict):
     fingerprint: str
     members: list[str]
     remote: NotRequired[bool]
+    warning: NotRequired[str]
 
 
 class LeaveDocument(TypedDict):

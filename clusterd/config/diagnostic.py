@@ -74,6 +74,10 @@ class Code(Enum):
     CIB_VALUE = ("C168", "An attribute of a CIB has a value without meaning.")
     CIB_OBSOLETE = ("C169", "A resource of a CIB that nothing can run any more.")
     ENABLED_UNIT = ("C180", "systemd may start an exclusive resource by itself.")
+    UNREADY = (
+        "C181",
+        "A node has an unusable program, a closed port or another manager.",
+    )
 
     @property
     def number(self) -> str:

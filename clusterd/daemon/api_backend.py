@@ -75,6 +75,7 @@ from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
 from clusterd.views.lease_end import observed_state
+from clusterd.views.readiness import unconnected_obstacle
 from clusterd.wire.peer_calls import PeerCall, Responses
 
 Q = TypeVar("Q")
@@ -162,6 +163,9 @@ class DaemonBackend:
         if engine.identity.is_remote:
             view = _as_remote(view, engine.identity.timing, links)
         removal = engine.removal()
+        if not engine.state().cluster and not removal:
+            obstacle = unconnected_obstacle(view.node, engine.identity.cluster, links)
+            view = replace(view, waiting=obstacle)
         return replace(
             view,
             removal=removal,

@@ -54,7 +54,8 @@ class NoReachableMemberError(JoinError):
         lines = "; ".join(f"{address}: {cause}" for address, cause in causes.items())
         super().__init__(
             f"no cluster node could be reached ({lines})",
-            "check that a member is running and its join port (peer port + 1) is open",
+            "check that a member is running, and that every node's firewall admits the"
+            " peer port and the join port (by default TCP 7447 and 7448)",
         )
         self.causes = causes
 

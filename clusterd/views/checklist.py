@@ -31,7 +31,7 @@ Advice: TypeAlias = tuple[str, str]
 """What is known, and the suggested step; that is empty if there is nothing to do."""
 
 _FIREWALL: Advice = (
-    "not checked: UDP heartbeats, and the ports for joining and for services",
+    "not checked: UDP heartbeats, and the ports of services without a load balancer",
     "compare the firewall rules with docs/howto/install.md",
 )
 

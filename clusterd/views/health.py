@@ -57,7 +57,7 @@ _NEED_CLUSTER = {
 """The checks for which only a member has all data, and their text on another node."""
 _NEED_EVERY_NODE = (
     *("packets", "clocks", "agents", "units", "versions", "certificates", "disk"),
-    *("tasks", "timing", "builds", "files"),
+    *("tasks", "timing", "builds", "files", "programs", "managers", "ports"),
 )
 
 Finding: TypeAlias = tuple[Verdict, str, str]

@@ -18,6 +18,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
 from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
+from clusterd.state.readiness import ProbeReply, ProbeRequest, Readiness, ReadinessQuery
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals
 from clusterd.wire.codec import Codec
@@ -328,6 +329,26 @@ FILE_REPORT = PeerCall(
     on_remote=Callers.FULL,
     needs_leader=False,
     timeout=lambda query: query.seconds + 1.0,
+)
+READINESS = PeerCall(
+    prefix=b"readiness ",
+    purpose="test its readiness",
+    request=_json(ReadinessQuery),
+    response=_displayed(Readiness),
+    on_full=Callers.FULL,
+    on_remote=Callers.FULL,
+    needs_leader=False,
+    timeout=2.0,
+)
+PROBE_PORTS = PeerCall(
+    prefix=b"probe-ports ",
+    purpose="test a peer's ports",
+    request=_json(ProbeRequest),
+    response=_json(ProbeReply),
+    on_full=Callers.FULL,  # It sends packets to addresses that the sender chose.
+    on_remote=Callers.NOBODY,
+    needs_leader=False,
+    timeout=0.5,
 )
 FILE_CONTENT = PeerCall(
     prefix=b"file-content:",

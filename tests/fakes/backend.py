@@ -82,6 +82,7 @@ from clusterd.state.haproxy_reports import Balancer, Server
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView, TakeoverView
 from clusterd.state.pair import partner_of
+from clusterd.state.readiness import Readiness, ReadinessQuery
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
@@ -398,6 +399,7 @@ class FakeBackend:
             calls.FENCE: self._call_fence_agent,
             calls.FILE_REPORT: self._inspect_files,
             calls.KILL_AGENT: self._kill_agent,
+            calls.READINESS: lambda *_: self.readiness(node, request),
             calls.RELOAD: self.installations.reload,
             calls.SECRET: self._store_secret,
             calls.STAGE_SECRET: self._stage_secret,
@@ -409,6 +411,10 @@ class FakeBackend:
             calls.USAGE: self._usage,
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)
+
+    def readiness(self, node: NodeName, query: ReadinessQuery) -> Readiness:
+        """Find nothing wrong; a test may replace this."""
+        return Readiness(problems=("",) * len(query.programs))
 
     def _balancers(self, node: NodeName, query: calls.Wanted) -> tuple[Balancer, ...]:
         """Simulate HAProxy with one backend, `api`, and a server per node."""

@@ -106,7 +106,10 @@ async def join(
         is_witness=witness,
     )
     joining = context.backend.cluster_join(options)
-    return _membership_response(await context.await_change(joining, has_checks=True))
+    joined = _membership_response(await context.await_change(joining, has_checks=True))
+    if (waiting := context.backend.live().waiting) is not None:
+        joined["warning"] = f"{waiting.text}; {waiting.hint}"
+    return joined
 
 
 @methods.add("cluster-leave", Role.ADMIN, remote=Remote.SERVED, has_dry_run=True)

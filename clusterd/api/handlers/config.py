@@ -32,6 +32,7 @@ from clusterd.api.member_names import match_members
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit
 from clusterd.api.proxy_checks import check_proxies
+from clusterd.api.readiness_checks import warn_unready_nodes
 from clusterd.api.registry import MethodGroup, Web
 from clusterd.api.responses import (
     ApplyAnswer,
@@ -137,7 +138,8 @@ async def validate_config(
     """Validate a configuration against the agents installed on this node.
 
     For role `admin`, new and changed load balancers are also checked with HAProxy on
-    the nodes that would run them, as in `config-diff` and `config-apply`.
+    the nodes that would run them, and each node tests its programs and ports, as in
+    `config-diff` and `config-apply`.
     """
     loaded = await _load_request(context, text, file, adopt)
     return {"ok": loaded.configuration is not None, "diagnostics": _diagnostics(loaded)}
@@ -378,7 +380,8 @@ async def _load_request(
     loaded = await _load_text(context, text, file)
     if context.previous_reply() is not None:
         return loaded  # An adoption cannot be checked again once it is committed.
-    return await check_proxies(context, loaded, text, file, _resource_names(adopt))
+    loaded = await check_proxies(context, loaded, text, file, _resource_names(adopt))
+    return await warn_unready_nodes(context, loaded, text, file)
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:

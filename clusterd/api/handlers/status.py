@@ -17,6 +17,7 @@ from clusterd.api.old_cluster import old_cluster_checks
 from clusterd.api.peers import ask_members, collect_builds, collect_vitals
 from clusterd.api.plan_view import PlanData, plan_data
 from clusterd.api.protocol import PROTOCOL, Json
+from clusterd.api.readiness_checks import readiness_checks
 from clusterd.api.registry import Emit, MethodGroup, Remote, Web
 from clusterd.api.responses import DaemonDocument, MetricsDocument
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
@@ -158,6 +159,7 @@ async def check_health(context: RequestContext) -> HealthDocument:
     document["checks"] += await context.await_read(
         check_files(backend, responding), "comparing the nodes' files did not finish"
     )
+    document["checks"] += await readiness_checks(context, responding)
     silent = [each.node for each in found if each.vitals is None]
     document["checks"] = [
         qualify_check(each, silent, is_stale=not live.has_quorum)

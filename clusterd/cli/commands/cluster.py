@@ -19,7 +19,9 @@ from clusterd.cli.options import DOCUMENT_FORMATS, change_command, session_optio
 from clusterd.cli.render.health import render_health
 from clusterd.cli.session import HEALTH_TIMEOUT, Session
 from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt
+from clusterd.host.other_software import active_firewall
 from clusterd.state.documents import HealthDocument
+from clusterd.views.readiness import firewall_note
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
@@ -109,6 +111,7 @@ def init(
         "address": addresses,
         "timing": timing,
     }
+    _advise_on_firewall(session)
     response = session.change("cluster-init", args, MEMBERSHIP_TIMEOUT)
     membership = cast("MembershipDocument", response)
     text = f"cluster {membership['cluster']} created on {membership['node']}"
@@ -154,12 +157,20 @@ def join(
         "address": ",".join(address),
         "witness": witness,
     }
+    _advise_on_firewall(session)
     response = session.change("cluster-join", args, MEMBERSHIP_TIMEOUT)
     joined = cast("MembershipDocument", response)
     members = ", ".join(joined["members"])
     role = " as a remote member; its voters" if joined.get("remote") else ""
     text = f"{joined['node']} joined cluster {joined['cluster']}{role}: {members}"
     session.print_result(MembershipDocument, joined, text)
+    if "warning" in joined:
+        session.inform(f"warning: {joined['warning']}")
+
+
+def _advise_on_firewall(session: Session) -> None:
+    if note := firewall_note(active_firewall()):
+        session.inform(f"note: {note}")
 
 
 @cluster.command()
@@ -286,9 +297,10 @@ def health(session: Session) -> int:
     """Check all nodes for problems that put availability at risk.
 
     Checks network links, path MTU, clocks, votes, agents, fencing, versions,
-    certificates, the disk and timing settings. Also works before the cluster is
-    created. A summary of `status` is included: an error if that is FAILED, and a
-    warning for other problems. Exits with 2 if there are errors.
+    certificates, the disk, timing settings, the resources' programs, other cluster
+    managers and TCP ports. Also works before the cluster is created. A summary of
+    `status` is included: an error if that is FAILED, and a warning for other problems.
+    Exits with 2 if there are errors.
 
     It also advises on watchdogs, stop timeouts, alerts, backups and the firewall. A
     bullet marks advice, or something that you must check yourself; in JSON, that is the

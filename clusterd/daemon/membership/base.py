@@ -14,6 +14,8 @@ from clusterd.daemon.membership.certificates import CertificateManager, watch_ex
 from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.handlers import add_handlers
+from clusterd.daemon.peers.port_tests import PortTester
+from clusterd.daemon.peers.readiness import ReadinessTester, watch_tools
 from clusterd.host.clock import wall_time
 from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
 from clusterd.host.unit_files import is_systemd_running
@@ -31,7 +33,7 @@ from clusterd.views.disks import (
     disk_text,
     reported_level,
 )
-from clusterd.wire.peer_calls import ROTATE_CA
+from clusterd.wire.peer_calls import PROBE_PORTS, READINESS, ROTATE_CA
 
 E_co = TypeVar("E_co", bound=AnyEngine, covariant=True)
 
@@ -58,6 +60,10 @@ class Membership(ABC, Generic[E_co]):
         self._tasks: list[asyncio.Task[None]] = []
         add_handlers(engine.calls.handlers, engine, paths, log)
         engine.calls.handlers.add(ROTATE_CA, certificates.serve_stage)
+        self._ports = PortTester(engine)
+        engine.calls.handlers.add(PROBE_PORTS, self._ports.serve)
+        ports = None if engine.identity.is_remote else self._ports
+        engine.calls.handlers.add(READINESS, ReadinessTester(paths, ports).serve)
 
     @abstractmethod
     async def start_engine(self) -> None:
@@ -74,6 +80,10 @@ class Membership(ABC, Generic[E_co]):
             self._spawn(HostObserver(engine, paths).run())
         self._spawn(end_shutdown_standby(engine, paths.run))
         self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
+        if not engine.identity.is_witness:
+            self._spawn(watch_tools(engine, paths))
+            if not engine.identity.is_remote:
+                self._spawn(self._ports.run())
 
     @abstractmethod
     async def stop(self) -> None:

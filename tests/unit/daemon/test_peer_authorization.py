@@ -44,6 +44,8 @@ MATRIX = {
     b"builds": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ +++++ +++++",
     b"reload ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ++f+f ++f+f",
     b"file-report:": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++f+f ++f+f",
+    b"readiness ": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++f+f ++f+f",
+    b"probe-ports ": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ..... .....",
     b"file-content:": "...+. ...+. ...+. ...+. ...+. ...+. ..... .....",
     b"balancer ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
     b"proxy-check ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ..... .....",
@@ -68,6 +70,8 @@ MATRIX = {
 BEFORE_FORMAT_2 = {
     b"reload ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ++f+f ++f+f",
     b"file-report:": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
+    b"readiness ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
+    b"probe-ports ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
     b"proxy-check ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",
     b"fence ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ..... .....",
     b"secret ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ..... .....",

@@ -1,0 +1,92 @@
+"""Test whether this node could take resources over, for `apply` and health."""
+
+import asyncio
+import os
+from contextlib import suppress
+from dataclasses import replace
+
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.port_tests import PortTester
+from clusterd.host.agent_files import find_agent, is_init_script, uses_sdk
+from clusterd.host.other_software import active_firewall, competing_managers
+from clusterd.host.programs import access_problem, program_problem
+from clusterd.host.tool_directory import repair_tool_directory
+from clusterd.model.agent import AgentName
+from clusterd.model.names import NodeName
+from clusterd.state.readiness import (
+    ENDPOINTS_MAX,
+    NOT_INSTALLED,
+    Program,
+    ProgramKind,
+    Readiness,
+    ReadinessQuery,
+)
+from clusterd.views.readiness import tools_finding
+from clusterd.wire.peer_calls import GRACE, READINESS, Failure
+
+_TOOLS_INTERVAL = 30.0
+
+
+class ReadinessTester:
+    """Serves `READINESS`; `ports` is None on a member that tests no ports."""
+
+    def __init__(self, paths: Paths, ports: PortTester | None) -> None:
+        self._paths = paths
+        self._ports = ports
+        self._reading = asyncio.Lock()
+        """Held until the thread ends, so that a hung file system blocks only one."""
+
+    async def serve(self, _: NodeName, query: ReadinessQuery) -> Readiness | Failure:
+        """Test the programs, the other managers and the ports."""
+        deadline = asyncio.get_running_loop().time() + READINESS.seconds(query) - GRACE
+        try:
+            async with asyncio.timeout_at(deadline):
+                await self._reading.acquire()
+                task = asyncio.create_task(asyncio.to_thread(self._inspect, query))
+                task.add_done_callback(lambda _: self._reading.release())
+                found = await asyncio.shield(task)
+        except TimeoutError:
+            return Failure("reading its files timed out")
+        listeners = query.listeners[:ENDPOINTS_MAX]
+        if self._ports is not None:
+            with suppress(TimeoutError):
+                async with asyncio.timeout_at(deadline):
+                    closed, untested = await self._ports.test_once(listeners)
+                    name = await asyncio.to_thread(active_firewall) if closed else ""
+                return replace(found, closed=closed, untested=untested, firewall=name)
+        return replace(found, untested=listeners)
+
+    def _inspect(self, query: ReadinessQuery) -> Readiness:
+        managers = competing_managers(query.subjects) if query.programs else ()
+        return Readiness(
+            problems=tuple(self._problem(e, query.mounts) for e in query.programs),
+            managers=tuple(managers),
+        )
+
+    def _problem(self, program: Program, mounts: tuple[str, ...]) -> str:
+        if program.kind is ProgramKind.COMMAND:
+            search = f"{program.search}:{self._paths.tools}"
+            return program_problem(program.name, search, mounts)
+        is_unit = program.kind is ProgramKind.UNIT
+        agent = AgentName.parse(f"systemd:{program.name}" if is_unit else program.name)
+        if agent.script_path:
+            return program_problem(agent.script_path, "", mounts)
+        if (file := find_agent(agent, self._paths.agents)) is None:
+            return f"{program.name} is not installed" if is_unit else NOT_INSTALLED
+        if agent.standard in ("systemd", "service") and not is_init_script(agent, file):
+            is_masked = os.path.realpath(file) == os.devnull
+            return f"{file.name} is masked" if is_masked else ""
+        if uses_sdk(file):  # The runner ignores its `#!` line.
+            return access_problem(str(file))
+        return program_problem(str(file), "", mounts)
+
+
+async def watch_tools(engine: AnyEngine, paths: Paths) -> None:
+    """Keep the `crm_*` commands executable, and report if they cannot be."""
+    while True:
+        problem = await asyncio.to_thread(
+            repair_tool_directory, paths.tools, paths.api_socket
+        )
+        engine.findings.report("tools", [tools_finding(problem)] if problem else [])
+        await asyncio.sleep(_TOOLS_INTERVAL)

@@ -1,0 +1,201 @@
+"""What a node needs in order to take resources over, and its report on that.
+
+See docs/explanation/readiness.md.
+"""
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from enum import Enum
+from ipaddress import ip_address
+
+from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.inheritance import plain_params, possible_params
+from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.remote_placement import labels_of
+from clusterd.model.resource import Primitive
+from clusterd.state.bans import is_banned
+from clusterd.state.replicated import Replicated
+
+CLOSED_PORTS_LABEL = "ports-closed-to-peers"
+"""The node label that lists the ports which are not tested there, or says `all`."""
+ENDPOINTS_MAX = 64
+"""Endpoints in one test."""
+NOT_INSTALLED = "it is not installed"
+
+_COMMANDS = {
+    "Alert": ("command",),
+    "ApiService": ("command",),
+    "Check": ("command",),
+    "Process": ("command", "check_command", "stop_command"),
+    "Script": ("start_command", "stop_command", "monitor_command"),
+}
+_EXECUTABLES = {
+    "Container": ("engine", "podman"),
+    "Galera": ("binary", "mariadbd"),
+    "HAProxy": ("binary", "haproxy"),
+}
+"""The built-in agents' parameters that name a program, with their defaults."""
+
+
+class ProgramKind(Enum):
+    """How the name of a program is looked up."""
+
+    COMMAND = "command"
+    AGENT = "agent"
+    UNIT = "unit"
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """Something that a resource executes; `search` is a PATH that it sets."""
+
+    kind: ProgramKind
+    name: str
+    search: str = ""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Endpoint:
+    """A TCP port on an IP address."""
+
+    ip: str
+    port: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ListenerPort:
+    """The load balancer of an endpoint, and the resource that holds its address."""
+
+    balancer: LoadBalancer
+    address: ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReadinessQuery:
+    """What a node is to test, besides its own cluster ports."""
+
+    programs: tuple[Program, ...] = ()
+    mounts: tuple[str, ...] = ()
+    """The directories on which resources mount file systems."""
+    subjects: tuple[str, ...] = ()
+    """The addresses or programs that no other manager may have."""
+    listeners: tuple[Endpoint, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Readiness:
+    """A node's response to a `ReadinessQuery`."""
+
+    problems: tuple[str, ...]
+    """For each program, why it cannot be executed; empty if it can."""
+    managers: tuple[str, ...] = ()
+    closed: tuple[Endpoint, ...] = ()
+    """Of the listeners and the cluster ports."""
+    untested: tuple[Endpoint, ...] = ()
+    firewall: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProbeRequest:
+    """Send a SYN to each of `targets`, and say what is known about `compare`."""
+
+    targets: tuple[Endpoint, ...] = ()
+    compare: tuple[Endpoint, ...] = ()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProbeReply:
+    """The targets that were sent to, and `PortHistory.is_comparable` of the others."""
+
+    sent: tuple[Endpoint, ...]
+    comparable: tuple[bool | None, ...] = ()
+
+
+def programs_of(
+    configuration: Configuration, primitive: Primitive
+) -> Iterator[tuple[str, Program]]:
+    """Yield what a primitive executes, each after the parameter that names it.
+
+    A parameter that a rule or a secret provides is left out.
+    """
+    agent = primitive.agent
+    if agent.is_remote_node:
+        return
+    yield "", Program(ProgramKind.AGENT, str(agent))
+    if agent.provider != "clusterd":
+        return
+    first, *others = possible_params(configuration, primitive)
+    params = {
+        name: value if all(each.get(name) == value for each in others) else ""
+        for name, value in {
+            k: v for e in (*others, first) for k, v in e.items()
+        }.items()
+    }
+    params = {k: "" if v.startswith("secret:") else v for k, v in params.items()}
+    if agent.type == "ApiService" and params.get("unit"):
+        yield "unit", Program(ProgramKind.UNIT, params["unit"])
+    if agent.type in _EXECUTABLES:
+        name, default = _EXECUTABLES[agent.type]
+        if program := params.get(name, default):
+            yield name, Program(ProgramKind.COMMAND, program)
+    variables = _words(params.get("environment", ""))
+    search = next((e[5:] for e in variables if e.startswith("PATH=")), "")
+    for name in _COMMANDS.get(agent.type, ()):
+        for program in _words(params.get(name, ""))[:1]:
+            yield name, Program(ProgramKind.COMMAND, program, search)
+
+
+def mount_points(configuration: Configuration) -> tuple[str, ...]:
+    """Return the directories of the `Filesystem` resources of any provider."""
+    found = (
+        params.get("directory", "")
+        for each in configuration.primitives()
+        if each.agent.type == "Filesystem"
+        for params in possible_params(configuration, each)
+    )
+    return tuple(sorted({each for each in found if each.startswith("/")}))
+
+
+@IdentityCache
+def listener_ports(configuration: Configuration) -> Mapping[Endpoint, ListenerPort]:
+    """Return the endpoints of the declared load balancers that a peer can test."""
+    if not configuration.load_balancers:
+        return {}
+    isolated = {
+        each.name
+        for each in configuration.primitives()
+        if any(map(plain_params(configuration, each).get, ("netns", "vrf")))
+    }
+    return {
+        Endpoint(str(ip), listener.port): ListenerPort(
+            balancer=balancer, address=address.resource
+        )
+        for balancer in configuration.load_balancers
+        for address in balancer.addresses
+        if address.resource not in isolated
+        if not (ip := ip_address(address.ip)).is_link_local
+        for listener in balancer.listeners
+    }
+
+
+def can_take_over(state: Replicated, node: NodeName, resource: ResourceName) -> bool:
+    """Tell whether no constraint or ban keeps a resource off a node."""
+    top = state.configuration.top_of(resource)
+    return top is not None and not is_banned(top, node, state)
+
+
+def is_closed_on_purpose(state: Replicated, node: NodeName, port: int) -> bool:
+    """Tell whether the node's label exempts a port from the test."""
+    label = labels_of(state.configuration, state.status, node).get(CLOSED_PORTS_LABEL)
+    return not {"all", str(port)}.isdisjoint(re.split(r"[,\s]+", label or ""))
+
+
+def _words(command: str) -> list[str]:
+    try:
+        return shlex.split(command)
+    except ValueError:  # The agent reports that.
+        return []

@@ -1,0 +1,96 @@
+"""Word the results of the readiness tests, for `apply`, `cluster health` and status."""
+
+from collections.abc import Iterable, Sequence
+
+from clusterd.state.findings import Finding
+from clusterd.state.local_view import Link, Obstacle
+from clusterd.state.readiness import CLOSED_PORTS_LABEL, Program, ProgramKind
+
+MANAGER_HINT = (
+    "two managers disturb each other; stop and disable it as in"
+    " docs/howto/take-over-a-vip.md"
+)
+_CLOSED_CAUSE = "connection attempts from other nodes are dropped or rejected"
+
+
+def program_text(resource: str, parameter: str, program: Program) -> str:
+    """Return the statement that a program is unusable, without the nodes."""
+    what = "agent" if program.kind is ProgramKind.AGENT else "the program in"
+    what = "the unit in" if program.kind is ProgramKind.UNIT else what
+    return f"resource `{resource}`: {what} `{parameter or program.name}` cannot be run"
+
+
+def port_text(port: int, balancer: str) -> str:
+    """Return the statement that a listener's port, or else the cluster's, is closed."""
+    owner = f"load balancer `{balancer}`" if balancer else "the cluster"
+    return f"TCP port {port} of {owner} is closed"
+
+
+def port_hint(port: int, firewall: str, *, is_listener: bool) -> str:
+    """Return how to open a port, and for a listener how to end its test."""
+    hint = {
+        "firewalld": f"firewall-cmd --permanent --add-port={port}/tcp &&"
+        " firewall-cmd --reload",
+        "ufw": f"ufw allow {port}/tcp",
+    }.get(firewall, "open it in the firewall")
+    if is_listener:
+        label = f"clusterctl node attr set NODE {CLOSED_PORTS_LABEL} {port}"
+        hint += f"; if only clients may connect: {label}"
+    return hint
+
+
+def port_findings(closed: Iterable[tuple[int, str]], firewall: str) -> list[Finding]:
+    """Return the findings for closed ports, each with its load balancer or ""."""
+    return [
+        Finding(
+            "host-port-closed",
+            balancer or "cluster",
+            port_text(port, balancer).replace("`", ""),
+            _CLOSED_CAUSE,
+            port_hint(port, firewall, is_listener=bool(balancer)),
+        )
+        for port, balancer in closed
+    ]
+
+
+def tools_finding(problem: str) -> Finding:
+    """Return the finding that agents cannot execute the `crm_*` commands."""
+    return Finding(
+        "host-tools-unusable",
+        "agents",
+        "agents cannot run crm_attribute and the other cluster commands",
+        problem,
+        "allow execution in clusterd's data directory or in its installation",
+    )
+
+
+def unconnected_obstacle(node: str, cluster: str, links: Sequence[Link]) -> Obstacle:
+    """Describe a member that has not yet received the cluster's state."""
+    down = [each for each in links if each.state == "down"]
+    cause = "no member has connected to it"
+    if down:
+        cause = "it cannot reach " + ", ".join(
+            f"{each.peer} at {each.address} ({each.trouble or 'no response'})"
+            for each in down[:3]
+        )
+    ports = ", ".join(sorted({each.address.rpartition(":")[2] for each in links}))
+    return Obstacle(
+        cause="links",
+        check="links",
+        text=f"{node} has joined cluster {cluster}, but has not received its state:"
+        f" {cause}",
+        hint=f"open TCP port {ports or 7447} on every node, this one included; clusterd"
+        " then continues by itself",
+        cluster=cluster,
+    )
+
+
+def firewall_note(firewall: str) -> str:
+    """Return the advice of `cluster init` and `join` for an active firewall, or ""."""
+    command = {
+        "firewalld": "firewall-cmd --permanent --add-service=clusterd &&"
+        " firewall-cmd --reload",
+        "ufw": "ufw allow clusterd",
+    }.get(firewall)
+    opening = "to open the cluster's default ports, run on every node"
+    return f"{firewall} is active; {opening}: {command}" if command else ""

@@ -127,9 +127,9 @@ class PortTester:
             while True:
                 if is_full := steady_time() >= due:
                     due = steady_time() + INTERVAL
-                await self._run_round(is_full=is_full)
+                has_tested = await self._run_round(is_full=is_full)
                 # A new daemon must not end a finding that it has yet to confirm.
-                if self._reported is not None or not self._undecided():
+                if self._reported is not None or (has_tested and not self._undecided()):
                     await self._report()
                 left = max(0.0, due - steady_time())
                 await self._pause(UNDECIDED_INTERVAL if self._undecided() else left)
@@ -151,14 +151,16 @@ class PortTester:
             for watch in self._client_watches.values():
                 loop.remove_reader(watch)
 
-    async def _run_round(self, *, is_full: bool) -> None:
+    async def _run_round(self, *, is_full: bool) -> bool:
+        """Test the ports that are due; return False if no peer has helped."""
         state = self._engine.state()
         ports = listener_ports(state.configuration)
         cluster = self._cluster_endpoints(self._node)
         histories = self._histories = {
             endpoint: history
             for endpoint, history in self._histories.items()
-            if (endpoint in ports or endpoint in cluster) and len(state.members) > 1
+            if (endpoint in ports or endpoint in cluster)
+            and len(state.full_members) > 1
         }
         visited = [each for each in _seen(self._client_watches) if each in histories]
         for each in visited:
@@ -195,6 +197,7 @@ class PortTester:
             if is_failing and each in ports and not history.has_clients(now, 0.5):
                 wanted.setdefault(each.ip, []).append(each.port)
         self._watch_clients(wanted)
+        return results is not None or len(state.full_members) < 2
 
     def _next_listeners(self, ports: Collection[Endpoint]) -> list[Endpoint]:
         """Return some that have failed, and of the others those whose turn it is."""

@@ -76,6 +76,8 @@ ProblemKind = Literal[
     "host-missing",
     "host-unobserved",
     "host-alert-undelivered",
+    "host-port-closed",
+    "host-tools-unusable",
     "earlier-failure",
     "restart-loop",
     "reload-failed",

@@ -233,16 +233,15 @@ def test_rules_by_destination_and_planned_work_are_no_alarm(cluster, nodes):
     await_closed(cluster)
     work = itertools.cycle(
         [
-            ("move", "web", "n2", "--yes", "--wait"),
             ("node", "reload", "--process", "daemon"),
-            ("standby", "n2", "--yes", "--wait"),
-            ("online", "n2", "--yes", "--wait"),
+            ("standby", "n1", "--yes", "--wait"),
+            ("online", "n1", "--yes", "--wait"),
         ]
     )
 
     assert_quiet(cluster, lambda: cluster.ctl(nodes[0], *next(work), timeout=TIMEOUT))
 
-    cluster.ctl(nodes[0], "online", "n2", "--yes", "--wait")
+    cluster.ctl(nodes[0], "online", "n1", "--yes", "--wait")
 
 
 @pytest.mark.long

@@ -105,6 +105,8 @@ class ProbeRequest:
 
     targets: tuple[Endpoint, ...] = ()
     compare: tuple[Endpoint, ...] = ()
+    closed_port: int = 0
+    """The sender's cluster port if that is closed, which it may be unable to commit."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -53,6 +53,17 @@ def port_findings(closed: Iterable[tuple[int, str]], firewall: str) -> list[Find
     ]
 
 
+def peer_port_finding(peer: str, port: int) -> Finding:
+    """Return the finding that a running peer's cluster port is closed to this node."""
+    return Finding(
+        "host-port-closed",
+        "cluster",
+        f"TCP port {port} of {peer} is closed to the daemon",
+        f"{peer} is running, but drops or rejects connection attempts",
+        f"on {peer}: open it in the firewall",
+    )
+
+
 def tools_finding(problem: str) -> Finding:
     """Return the finding that agents cannot execute the `crm_*` commands."""
     return Finding(

@@ -254,4 +254,7 @@ def test_label_ends_the_alarm_and_a_cut_off_node_names_its_port(cluster, nodes):
 
     set_rules(third, "tcp dport 7447 drop")
 
-    await_closed(cluster, "TCP port 7447 of the cluster is closed on n3")
+    await_closed(cluster, "TCP port 7447 of n3 is closed to the daemon on n1, n2")
+    await_closed(cluster, "TCP port 7447 of the cluster is closed on n3", node=third)
+    set_rules(third)
+    await_closed(cluster)

@@ -33,7 +33,7 @@ from clusterd.state.readiness import (
     is_closed_on_purpose,
     listener_ports,
 )
-from clusterd.views.readiness import port_findings
+from clusterd.views.readiness import peer_port_finding, port_findings
 from clusterd.wire.peer_calls import PROBE_PORTS, Failure
 
 INTERVAL = 20.0
@@ -83,9 +83,14 @@ class PortTester:
         self._client_watches: dict[str, SynWatch] = {}
         self._position = 0
         self._reported: set[tuple[int, str]] | None = None
+        self._closed_peers: dict[NodeName, tuple[int, float]] = {}
+        """The cluster port that each peer says is closed, and when it said so."""
 
     async def serve(self, sender: NodeName, request: ProbeRequest) -> ProbeReply:
         """Send SYNs to the sender's cluster addresses, or within a connected subnet."""
+        if request.closed_port:
+            self._closed_peers[sender] = request.closed_port, steady_time()
+            self._report_peers()
         own = {each.ip for each in self._cluster_endpoints(sender)}
         targets = request.targets[:_TARGETS_MAX]
         others = {each.ip for each in targets} - own
@@ -131,6 +136,7 @@ class PortTester:
                 # A new daemon must not end a finding that it has yet to confirm.
                 if self._reported is not None or (has_tested and not self._undecided()):
                     await self._report()
+                self._report_peers()
                 left = max(0.0, due - steady_time())
                 await self._pause(UNDECIDED_INTERVAL if self._undecided() else left)
         finally:
@@ -239,6 +245,16 @@ class PortTester:
             firewall = await asyncio.to_thread(active_firewall) if closed else ""
             self._engine.findings.report("ports", port_findings(closed, firewall))
 
+    def _report_peers(self) -> None:
+        """Speak for the peers that get no Raft log, and so cannot report themselves."""
+        connected, since = self._peers(), steady_time() - 2 * INTERVAL
+        found = (
+            peer_port_finding(peer, port)
+            for peer, (port, at) in self._closed_peers.items()
+            if at > since and peer not in connected
+        )
+        self._engine.findings.report("peer-ports", found)
+
     async def _test(
         self, listeners: Collection[Endpoint], cluster: Collection[Endpoint]
     ) -> dict[Endpoint, _Result] | None:
@@ -280,6 +296,8 @@ class PortTester:
         peers = self._peers()
         arrivals: dict[Endpoint, bool] = {}
         has_response = False
+        closed = (e for e in cluster if self._histories.get(e, PortHistory()).is_closed)
+        closed_port = next((each.port for each in closed), 0)
         with ExitStack() as stack:
             watches = {}
             for ip in {each.ip for each in (*targets, *cluster) if each.ip}:
@@ -292,7 +310,7 @@ class PortTester:
                 if not missing:
                     has_response = True
                     continue
-                request = ProbeRequest(targets=tuple(missing))
+                request = ProbeRequest(targets=tuple(missing), closed_port=closed_port)
                 reply = await self._engine.calls.call(PROBE_PORTS, peer, request)
                 if isinstance(reply, Failure):
                     continue

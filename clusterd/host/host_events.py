@@ -33,7 +33,8 @@ _WITHOUT_RENEWALS = (
     (0x15, 0, 2, socket.htons(RTM_NEWADDR)),  # Accept all other types.
     (0x30, 0, 0, 18),  # Load the address's flags.
     (0x45, 0, 1, IFA_PERMANENT),
-    (0x06, 0, 0, 1),  # Accept one byte: the content is not needed.
+    # Accept all of it: the kernel would shorten it for other programs too.
+    (0x06, 0, 0, 0xFFFFFFFF),
     (0x06, 0, 0, 0),  # Drop.
 )
 """A socket filter, because the guard renews each address's lifetime every second.

@@ -287,6 +287,8 @@ class ProblemDocument(TypedDict):
     more kinds may be added, and daemons before 0.3.0 send none. `nodes` or `resources`
     is present if the entry stands for the same problem of several. `last_known` is
     present if the responding node cannot tell whether the problem still exists.
+    `planned` is present while planned work explains it; alerts skip such an entry.
+    `hosts` is present if `what` is a resource that has the problem on those nodes.
     """
 
     kind: NotRequired[ProblemKind]
@@ -296,9 +298,11 @@ class ProblemDocument(TypedDict):
     cause: str
     since_wall: float | None
     next: str
+    hosts: NotRequired[list[str]]
     nodes: NotRequired[list[str]]
     resources: NotRequired[list[str]]
     last_known: NotRequired[bool]
+    planned: NotRequired[bool]
 
 
 class OperationDocument(TypedDict):
@@ -322,7 +326,8 @@ class WaitDocument(TypedDict):
     """Something that recovery is waiting for, on or about `node`.
 
     `kind` is `planner`, `runner`, `guard`, `lease`, `confirmation`, `fencing`, `proxy`,
-    `probe`, `operation` or `plan`; more may be added.
+    `probe`, `operation`, `plan` or `planned`; more may be added. A wait of kind
+    `planned` is for a resource or pool that planned work brings up, and has no node.
     """
 
     kind: str

@@ -218,6 +218,8 @@ class Dialer:
             if self.connected:
                 return
             self._protocol = welcome.protocol
+            if self._kind is StreamKind.LINK:
+                self._quality.set_peer_instance(welcome.instance)
             self._set_connected(is_up=True)
             self._cancel_other_attempts()
             self.on_connected(welcome)

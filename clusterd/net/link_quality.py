@@ -32,7 +32,8 @@ class LinkQuality:
         self._pending: dict[int, float] = {}
         self._outcomes: deque[bool] = deque(maxlen=LOSS_WINDOW)
         self._round_trips: deque[float] = deque(maxlen=LOSS_WINDOW)
-        self._disconnects: deque[float] = deque(maxlen=FLAP_THRESHOLD)
+        self._disconnects: deque[float] = deque(maxlen=FLAP_THRESHOLD + 1)
+        self._instance = ""
 
     @property
     def usual_rtt(self) -> float:
@@ -64,6 +65,15 @@ class LinkQuality:
             self.last_error = ""
         self.is_connected = is_up
 
+    def set_peer_instance(self, instance: str) -> None:
+        """Record the daemon that has answered. Its restart is no fault of the link."""
+        if self._instance not in ("", instance):
+            if self._disconnects:
+                self._disconnects.pop()
+            while self._outcomes and not self._outcomes[-1]:
+                self._outcomes.pop()
+        self._instance = instance
+
     def loss(self, now: float) -> float:
         """Return the fraction of recent renewals not acknowledged in time."""
         self._expire_pending(now)
@@ -71,8 +81,7 @@ class LinkQuality:
 
     def is_flapping(self, now: float) -> bool:
         """Return whether the link has disconnected too often recently."""
-        times = self._disconnects
-        return len(times) == FLAP_THRESHOLD and now - times[0] < FLAP_WINDOW
+        return sum(now - at < FLAP_WINDOW for at in self._disconnects) >= FLAP_THRESHOLD
 
     def _expire_pending(self, now: float) -> None:
         for number, sent in list(self._pending.items()):

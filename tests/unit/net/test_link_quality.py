@@ -36,3 +36,19 @@ def test_disconnects_lose_pending_renewals_and_count_as_flapping() -> None:
     assert quality.loss(30.0) == 1.0
     assert quality.is_flapping(30.0)
     assert not quality.is_flapping(2.0 + FLAP_WINDOW)
+
+
+@pytest.mark.parametrize("instances", ["abcde", "aaaab"])
+def test_restarts_of_the_peer_are_not_flapping_or_loss(instances: str) -> None:
+    quality = LinkQuality()
+
+    for number, instance in enumerate(instances):
+        quality.set_connected(number, is_up=False)
+        quality.set_peer_instance(instance)
+        quality.set_connected(number, is_up=True)
+        quality.record_renewal(2 * number, number)
+        quality.record_ack(2 * number, number)
+        quality.record_renewal(2 * number + 1, number)
+
+    is_faulty = instances == "aaaab"
+    assert (quality.is_flapping(4.0), quality.loss(4.0) > 0) == (is_faulty, is_faulty)

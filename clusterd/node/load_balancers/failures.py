@@ -1,7 +1,7 @@
 """Debounce HAProxy health check failures before they are written to the Raft log."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from clusterd.model.balancer_state import PoolFailure
 
@@ -38,8 +38,13 @@ class FailureFilter:
         now: float,
         *,
         has_new_spec: bool,
+        has_address: bool,
     ) -> dict[str, PoolFailure]:
-        """Return what to report next. A new spec ends the delay of a recovery."""
+        """Return what to report next. A new spec ends the delay of a recovery.
+
+        The proxy that has the address reports the end of an outage at once, and then
+        only that servers fail.
+        """
         result: dict[str, PoolFailure] = {}
         for name in sorted({*reported, *seen, *self._pools}):
             old, new = reported.get(name), seen.get(name)
@@ -48,6 +53,8 @@ class FailureFilter:
             if old != new and _is_due(pool, old, new, now, has_new_spec=has_new_spec):
                 pool.changes = [*pool.changes, now][-FLAP_CHANGES:]
                 old, self.changed_at = new, now
+            elif has_address and old and old.is_total and not (new and new.is_total):
+                old, self.changed_at = new or replace(old, is_total=False), now
             if old == new:
                 pool.pending_since = None
                 if not pool.changes:

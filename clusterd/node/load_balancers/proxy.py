@@ -233,7 +233,11 @@ class ProxySyncer:
             is_new = old.applied != goal.revision
             checked = {name: e for name, e in old.failures.items() if e.count}
             failures = self._filter.update(
-                checked, result.failures, now, has_new_spec=is_new
+                checked,
+                result.failures,
+                now,
+                has_new_spec=is_new,
+                has_address=goal.has_address,
             )
         nameless = unresolved_pools(spec, unresolved) if goal.watches_names else {}
         failures |= nameless

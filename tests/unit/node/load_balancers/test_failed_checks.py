@@ -137,3 +137,16 @@ def test_name_that_no_longer_resolves_is_a_warning():
     cluster.proxy("n2").stale = ()
     cluster.world.run(31.0)
     assert cluster.problems() == []
+
+
+def test_flapping_pool_is_no_outage_as_soon_as_it_serves():
+    cluster, down = cluster_of(1)
+
+    for _ in range(2):
+        down.add(A)
+        cluster.world.run(5.1)
+        assert cluster.status()["health"] == "FAILED"
+        down.clear()
+        cluster.world.run(1.1)
+
+    assert (cluster.status()["health"], cluster.problems()) == ("DEGRADED", A_FAILS)

@@ -12,7 +12,7 @@ from typing import NamedTuple, cast
 
 from clusterd.api.arguments import PREVIEW, WITH_STATE
 from clusterd.api.context import RequestContext
-from clusterd.api.errors import RequestRefusedError
+from clusterd.api.errors import RequestRefusedError, request_error
 from clusterd.api.last_home import require_other_home
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import (
@@ -21,7 +21,7 @@ from clusterd.api.preview import (
     simulate_commands,
     state_after_move,
 )
-from clusterd.api.protocol import Json
+from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
 from clusterd.api.state_parts import scheduler_state
 from clusterd.model.names import NodeName
@@ -34,8 +34,8 @@ from clusterd.wire.codec import to_data
 
 _VOTERS_POLL_INTERVAL = 0.02
 _VOTE_STILL_COUNTS = (
-    "warning: the removed vote still counts toward quorum, because the other nodes have"
-    " not yet confirmed the change; keep all nodes running"
+    "the change is committed, but the removed vote still counts toward quorum, because"
+    " the other nodes have not yet confirmed it"
 )
 
 
@@ -83,7 +83,8 @@ async def run_change(
     response = await commit_change(context, state, change)
     is_awaited = change.removes_vote and not context.is_dry_run
     if is_awaited and not await _await_voters(context):
-        response["summary"].append(_VOTE_STILL_COUNTS)
+        hint = "keep all nodes running until `clusterctl status` shows them connected"
+        raise request_error("E-TIMEOUT", _VOTE_STILL_COUNTS, hint, Exit.TIMEOUT)
     return response
 
 

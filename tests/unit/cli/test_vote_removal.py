@@ -7,8 +7,9 @@ import pytest
 
 from clusterd.api.authorization import Caller
 from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError
 from clusterd.api.handlers import METHODS
-from clusterd.api.protocol import Request
+from clusterd.api.protocol import Exit, Request
 from clusterd.model.user import Role
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
@@ -32,7 +33,7 @@ def test_command_waits_for_raft(server, tmp_path, command):
     assert "still counts" not in result.stdout + result.stderr
 
 
-def test_timeout_is_a_warning_also_for_a_repeated_request():
+def test_timeout_is_an_error_also_for_a_repeated_request():
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     view = replace(backend.live(), has_former_voters=True)
     backend.live = lambda: view
@@ -43,7 +44,8 @@ def test_timeout_is_a_warning_also_for_a_repeated_request():
         deadline=0.0,
     )
 
-    for is_first in (True, False):
-        response = asyncio.run(METHODS["vote"].run(context, None))
-        assert response["changed"] is is_first
-        assert "still counts" in response["summary"][-1]
+    for _ in range(2):
+        with pytest.raises(RequestRefusedError, match="still counts") as raised:
+            asyncio.run(METHODS["vote"].run(context, None))
+        assert raised.value.fault.exit is Exit.TIMEOUT
+        assert not backend.state().member("n3").has_vote

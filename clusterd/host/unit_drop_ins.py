@@ -29,7 +29,8 @@ def drop_in_text(unit: str, block_file: Path, *, is_worker: bool, ordered: bool)
     """
     lines = [
         "[Unit]",
-        f"Description=%n (managed by clusterd; if it is blocked, read {block_file})",
+        "Description=%n (managed by clusterd)",
+        f"Documentation=file:{block_file}",  # Only `systemctl status` shows it.
         f"AssertPathExists=!{block_file}",
         "RefuseManualStop=no",
     ]

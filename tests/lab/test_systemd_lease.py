@@ -249,7 +249,7 @@ def test_operator_is_led_from_the_assertion_to_a_manual_start(host):
     act(host, "sliced", "stop")
     host.run("systemctl", "start", "sliced")
     status = host.run("systemctl", "status", "--full", "sliced")[1]
-    instructions = host.run("cat", status.partition(" read ")[2].partition(")")[0])[1]
+    instructions = host.run("cat", status.partition(" file:")[2].split()[0])[1]
     remove, start, give_back = (e for e in instructions.splitlines() if e[:1] == " ")
 
     assert host.run("sh", "-c", f"{remove} && {start}") == (0, "")

@@ -137,7 +137,10 @@ def one_line(message: str) -> str:
 def expiry(until_wall: float | None, now_wall: float) -> float | None:
     """Return the Unix time at which a hold expires, or None for never."""
     if until_wall is not None and until_wall <= now_wall:
-        raise usage_error("the expiry time is in the past")
+        raise usage_error(
+            "the expiry time is in the past by the clock of the responding node",
+            "if it should not be, check the clocks: clusterctl cluster health",
+        )
     return until_wall
 
 

@@ -269,14 +269,19 @@ def completion_session(ctx: click.Context) -> Session:
     return Session(socket_path=path or default_socket(), context=context)
 
 
-def expiry_time(duration: float | None, until: str | None) -> float | None:
+def expiry_time(
+    session: Session, duration: float | None, until: str | None
+) -> float | None:
     """Return the Unix timestamp given by `--for` or `--until`, or None."""
     if duration is not None and until is not None:
         raise CommandLineError("--for and --until are mutually exclusive")
     if duration is not None:
         if not duration:
             raise CommandLineError("--for must be greater than 0")
-        return now_wall() + duration
+        # The daemon measures the duration on its own clock.
+        return duration + (
+            session.status()["now_wall"] if session.context else now_wall()
+        )
     if until is None:
         return None
     try:

@@ -14,6 +14,7 @@ from clusterd.membership.peers import Peer
 from clusterd.model.format_changes import SKIPPED_SESSIONS_FORMAT
 from clusterd.model.helper import Helper
 from clusterd.model.membership import (
+    DAEMON_STOPPED,
     LEASE_ENDED,
     Member,
     MemberState,
@@ -111,7 +112,7 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     if age <= limit:
         reason = f"heartbeat timeout of {limit:.1f} s on a majority of the voters"
     if context.membership.peers.get(member.name).is_exiting:
-        reason = "its daemon was stopped"
+        reason = DAEMON_STOPPED
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
     )

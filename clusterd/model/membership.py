@@ -44,6 +44,8 @@ class Proof(Enum):
 
 LEASE_ENDED = "its lease ended"
 """`Member.reason` of a node that gave up its lease before anyone had missed it."""
+DAEMON_STOPPED = "its daemon was stopped"
+"""`Member.reason` of a node that announced its exit (`EXIT_NOTICE_FORMAT`)."""
 
 
 class WatchdogCaveat(Enum):

@@ -60,6 +60,10 @@ class Facts:
     tiebreaker: dict[NodeName, TiebreakerReport] = field(default_factory=dict)
     isolated: Replicated | None = None
     """With `takeover` and `tiebreaker`, as in `LocalView`."""
+    untested_for: float = float("inf")
+    uptime: float = float("inf")
+    exiting: frozenset[NodeName] = frozenset()
+    """With `untested_for` and `uptime`, as in `LocalView`."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -90,4 +94,7 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         takeover=facts.takeover,
         tiebreaker=facts.tiebreaker,
         isolated=facts.isolated,
+        untested_for=facts.untested_for,
+        uptime=facts.uptime,
+        exiting=facts.exiting,
     )

@@ -57,6 +57,7 @@ from clusterd.node.effects import (
 from clusterd.node.facts import Facts
 from clusterd.node.fencing import FencingDriver, FencingOutput
 from clusterd.node.helper_watch import PlannerWatch
+from clusterd.node.hold_clock import HoldClock
 from clusterd.node.inputs import (
     Batch,
     ClientRequest,
@@ -125,6 +126,7 @@ from clusterd.state.command import (
     EndFencing,
     ReportProxy,
     SetAttributes,
+    SetHold,
     SetVote,
     single_commands,
 )
@@ -235,9 +237,11 @@ class NodeMachine:
         )
         self._remote_sweep = RemoteSweep()
         self._dampening = Dampening()
+        self._holds = HoldClock()
         self._replay_to = restored.hard_state.commit
         self._leader_term = 0
-        self._leader_at = now
+        self._leader_at = self._started_at = now
+        self._is_exiting = False
         self._catch_up = CatchUp()
         self._peers: dict[NodeName, str] = {}
         self._seen_state: Replicated | None = None
@@ -305,6 +309,9 @@ class NodeMachine:
         # Remote members send their heartbeats only to voters.
         heard = self.state.members if self._has_vote else self.state.full_members
         others = [m.name for m in heard if m.name != self.settings.name]
+        exiting = [e for e in others if self._membership.peers.get(e).is_exiting]
+        if self._is_exiting:
+            exiting.append(self.settings.name)
         context = replace(self._context(), now=now)
         return Facts(
             is_leader=self._driver.is_leader,
@@ -333,6 +340,9 @@ class NodeMachine:
             takeover=self._pair.view(context, self._restarts.failed),
             tiebreaker=self._pair.tiebreaker_reports(context),
             isolated=self._isolation.state,
+            untested_for=self._pair.untested_for(now),
+            uptime=now - self._started_at,
+            exiting=frozenset(exiting),
         )
 
     def pair_mode(self, now: float) -> Mode:
@@ -528,6 +538,7 @@ class NodeMachine:
             case TiebreakerAnswered():
                 return self._route(self._pair.on_tiebreaker(event, self._context()))
             case StopRequested():
+                self._is_exiting = True
                 self._pair.begin_stop(self._now)
                 self._isolation.begin_stop()
                 if self.state.format >= EXIT_NOTICE_FORMAT:
@@ -538,7 +549,7 @@ class NodeMachine:
                 return self._isolation.on_removed()
             case Planned(correlation_id=correlation_id, transition=transition):
                 self._planner.on_plan(correlation_id, self._now)
-                context = self._context()
+                context = self._coordinator_context()
                 return self._route_coordinator_effects(
                     self._coordinator.planned(correlation_id, transition, context)
                 )
@@ -686,7 +697,7 @@ class NodeMachine:
         self._driver.retry_snapshots(self._now)
         effects.extend(self._driver.compact_if_idle(self._now))
         if self._coordinator.is_in_charge:
-            wanted = self._coordinator.tick(self._context())
+            wanted = self._coordinator.tick(self._coordinator_context())
             effects.extend(self._route_coordinator_effects(wanted))
             effects.extend(self._run_fencing())
             if self.state.remotes or self._remote_sweep.deadline() is not None:
@@ -784,6 +795,7 @@ class NodeMachine:
         if output.has_restored:
             self._host.operations.resync()
             self._relay.recheck_views()
+        self._time_holds(output)
         for applied in output.applied:
             is_live = applied.after.index > self._replay_to
             effects.extend(self._proposer.on_applied(applied, is_live=is_live))
@@ -798,7 +810,7 @@ class NodeMachine:
             if isinstance(applied.command, ChangeSessions):
                 self._remote_sweep.on_committed(self._now)
             for command in single_commands(applied.command):
-                wanted = self._coordinator.applied(command, self._context())
+                wanted = self._coordinator.applied(command, self._coordinator_context())
                 effects.extend(self._route_coordinator_effects(wanted))
         effects.extend(self._track_leadership())
         if output.applied:
@@ -806,6 +818,18 @@ class NodeMachine:
         if self.state.index >= self._replay_to:
             effects.extend(self._dispatch_operations())
         return effects
+
+    def _time_holds(self, output: RaftOutput) -> None:
+        """Start the timers of new holds, unless this node learns of them late."""
+        for each in output.applied:
+            if (
+                isinstance(each.command, SetHold)
+                and not each.is_duplicate
+                and self._catch_up.is_done(self._driver.term, each.after.index - 1)
+            ):
+                self._holds.begin(each.command.hold, self._now)
+        if output.applied:
+            self._holds.retain(self.state)
 
     def _on_state_changed(self) -> list[Effect]:
         """Pass the new replicated state to the components that depend on it."""
@@ -1024,6 +1048,11 @@ class NodeMachine:
                 case _:
                     self._proposer.submit_coordinator_command(each, self._now)
         return effects
+
+    def _coordinator_context(self) -> Context:
+        context = self._context()
+        state = self._holds.corrected(context.state, self._now, self._wall)
+        return context if state is context.state else replace(context, state=state)
 
     def _context(self) -> Context:
         return Context(

@@ -238,6 +238,12 @@ class LocalView:
     tiebreaker: Mapping[NodeName, TiebreakerReport] = field(default_factory=dict)
     isolated: Replicated | None = None
     """The private state in which this node manages resources without quorum."""
+    untested_for: float = float("inf")
+    """Seconds for which the tie-breaker of two online nodes has awaited its test."""
+    uptime: float = float("inf")
+    """Seconds since the daemon began to take part."""
+    exiting: frozenset[NodeName] = frozenset()
+    """The members, this node included, whose daemon has announced its exit."""
     has_former_voters: bool = False
     """Raft has not yet dropped a vote that was removed from `voters`."""
     findings: tuple[Finding, ...] = ()

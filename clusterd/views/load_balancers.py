@@ -3,7 +3,7 @@
 Also describes resource operations that are waiting for a load balancer to drain.
 """
 
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Collection, Container, Iterator, Mapping
 
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import LoadBalancer, Pool
@@ -31,6 +31,7 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.load_balancers.writers import failing_servers
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
 
 _LISTED_MAX = 4
@@ -78,7 +79,7 @@ def _outdated(known: BalancerState, node: NodeName, report: ProxyReport) -> str:
     )
 
 
-def balancer_problems(state: Replicated) -> list[ProblemDocument]:
+def balancer_problems(state: Replicated, work: PlannedWork) -> list[ProblemDocument]:
     """Return the problems of the proxies, pools and members."""
     found = proxy_errors(state)
     for balancer, known in _balancers(state):
@@ -92,25 +93,59 @@ def balancer_problems(state: Replicated) -> list[ProblemDocument]:
         for pool in _used_pools(balancer):
             failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
-                cause = _why_unserved(state, known, pool)
-                found.append(_unserved(balancer, pool, cause))
+                entry = _unserved(balancer, pool, _why_unserved(state, known, pool))
             elif failure is not None and failure.is_total:
-                found.append(_unserved(balancer, pool, _describe(failure)))
+                entry = _unserved(balancer, pool, _describe(failure))
             elif failure is not None:
                 text = f"pool {balancer.name}/{pool.name} has failing members"
-                found.append(_degraded(balancer, text, _describe(failure)))
-        normal = {each.name for each in balancer.pools if each.selects_role}
-        for server in (e for e in failing if e.partition("/")[0] not in normal):
-            text = f"server {balancer.name}/{server} fails its health check"
-            found.append(_degraded(balancer, text))
+                entry = _degraded(balancer, text, _describe(failure))
+            else:
+                continue
+            is_planned = _is_coming_up(state, known, pool, failing, failure, work=work)
+            found.append(marked(entry, is_planned=is_planned))
+        for pool in (each for each in balancer.pools if not each.selects_role):
+            for server in (e for e in failing if e.partition("/")[0] == pool.name):
+                text = f"server {balancer.name}/{server} fails its health check"
+                is_new = _is_coming_up(state, known, pool, [server], None, work=work)
+                found.append(marked(_degraded(balancer, text), is_planned=is_new))
     return found
 
 
-def has_pool_outage(state: Replicated, stopped: Container[str]) -> bool:
+def _is_coming_up(
+    state: Replicated,
+    known: BalancerState,
+    pool: Pool,
+    failing: Collection[str],
+    failure: PoolFailure | None,
+    *,
+    work: PlannedWork,
+) -> bool:
+    """Tell whether planned work explains the failed checks or the lack of servers."""
+    if failure is not None and not failure.servers:
+        return False
+    servers = list(iter_servers(state, known, pool, as_writers=True))
+    down = [
+        each
+        for each in servers
+        if f"{pool.name}/{each.name}" in failing
+        or (failure is not None and each.name in failure.servers)
+    ]
+    if down and not pool.selects_role:
+        return all(work.warms_up(each.member, each.node, pool) for each in down)
+    # A running server that is drained or has no address waits for an operator.
+    ready = [e for e in servers if e.mode is ServerMode.READY and e not in down]
+    if ready or any(each.is_held for each in servers):
+        return False
+    return any(work.brings_up(each, pool) for each in pool.members if each.weight)
+
+
+def has_pool_outage(
+    state: Replicated, stopped: Container[str], work: PlannedWork
+) -> bool:
     """Tell whether a running load balancer has no server for a pool that it uses.
 
     An outage that an operator caused does not count: by a drain, or by disabling the
-    pool's resources, which are then in `stopped`.
+    pool's resources, which are then in `stopped`. Nor does one of planned work.
     """
     for balancer, known in _balancers(state):
         if not proxy_nodes(state, balancer, known):
@@ -118,10 +153,14 @@ def has_pool_outage(state: Replicated, stopped: Container[str]) -> bool:
         failing = failing_servers(state, balancer, known)
         failures = _pool_failures(state, balancer, known)
         for pool in _used_pools(balancer):
-            if pool.name in failures and failures[pool.name].is_total:
-                return True
-            if has_usable_server(state, known, pool, failing):
+            failure = failures.get(pool.name)
+            is_total = failure is not None and failure.is_total
+            if not is_total and has_usable_server(state, known, pool, failing):
                 continue
+            if _is_coming_up(state, known, pool, failing, failure, work=work):
+                continue
+            if is_total:
+                return True
             servers = iter_servers(state, known, pool, as_writers=True)
             is_wanted = any(
                 e.weight and e.resource not in stopped for e in pool.members

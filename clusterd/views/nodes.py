@@ -5,7 +5,7 @@ does not hide everything else.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from clusterd.model.drain import SERVICE_STOP
 from clusterd.model.fencing import Fencing, FencingState
@@ -16,6 +16,7 @@ from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
 
 LOSSY = 0.1
@@ -35,15 +36,22 @@ class _NodeProblem:
     hint: str = ""
     plural_hint: str = ""
     since_wall: float | None = None
+    is_planned: bool = False
 
 
-def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
+def node_problems(
+    state: Replicated, local: LocalView, work: PlannedWork
+) -> Iterator[ProblemDocument]:
     """Yield the problems of all members."""
     away = [each for each in state.members if each.state is not MemberState.ONLINE]
     away = [each for each in away if each.name not in local.diverged]
     ended = {(e.target, e.session): e for e in state.fencings if not e.is_pending}
     stalled = local.stalled - {local.node} if local.has_quorum else frozenset()
-    found = [_absence(each, state) for each in away if each.name not in stalled]
+    found = [
+        replace(_absence(each, state), is_planned=work.expects(each.name))
+        for each in away
+        if each.name not in stalled
+    ]
     found += [_stalled(each) for each in state.members if each.name in stalled]
     found += [
         _failed_fencing(each, last)
@@ -54,16 +62,22 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
     # Without quorum, this node is the one that is cut off.
     others = state.members if local.has_quorum else ()
     online = [e for e in others if e.state is MemberState.ONLINE]
-    found += [_unheard(e, local) for e in online if not local.reaches(e.name)]
+    found += [
+        replace(_unheard(each, local), is_planned=work.expects(each.name))
+        for each in online
+        if not local.reaches(each.name)
+    ]
     alike: dict[object, list[_NodeProblem]] = {}
     for each in found:
-        key = (each.kind, each.severity, each.plural)
+        key = (each.kind, each.severity, each.plural, each.is_planned)
         alike.setdefault(key if each.member.is_remote else id(each), []).append(each)
     for group in alike.values():
         yield _document(group[0]) if len(group) == 1 else _merged(group)
     peers = {e.name for e in online if not e.is_remote and local.reaches(e.name)}
-    yield from _bad_links(local, peers)
+    yield from _bad_links(local, {e for e in peers if not work.awaits_link(e)})
     for pair in sorted({tuple(sorted(each)) for each in local.broken_links}):
+        if any(map(work.expects, pair)):
+            continue
         text = f"the link between {' and '.join(pair)} is down"
         hint = f"on {pair[0]}: clusterctl node link list"
         yield problem(
@@ -73,9 +87,10 @@ def node_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocume
 
 def _document(found: _NodeProblem) -> ProblemDocument:
     what, since = f"node {found.member.name}", found.since_wall
-    return problem(
+    document = problem(
         found.kind, found.severity, what, found.text, found.cause, found.hint, since
     )
+    return marked(document, is_planned=found.is_planned)
 
 
 def _merged(group: list[_NodeProblem]) -> ProblemDocument:

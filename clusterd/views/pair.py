@@ -16,12 +16,13 @@ from clusterd.model.pair import (
     regular_voters,
 )
 from clusterd.state.documents import ProblemDocument, WaitDocument
-from clusterd.state.held_resources import held_resources
+from clusterd.state.held_resources import held_resources, started_without_quorum_on
 from clusterd.state.isolation import has_exit_bans
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.pair import overridden_member
 from clusterd.state.replicated import Replicated
+from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
 
 TIEBREAKER_UNUSED = "`tiebreaker` has no effect: it is only for two nodes"
@@ -114,6 +115,24 @@ def takeover_waits(local: LocalView) -> Iterator[WaitDocument]:
         yield {"kind": "fencing", "node": name, "text": f"the fencing of {name}"}
 
 
+def holder_waits(state: Replicated, local: LocalView) -> Iterator[WaitDocument]:
+    """Yield each silent one of two holders, for which the coordinator plans nothing."""
+    if not started_without_quorum(state.configuration):
+        return
+    online = [e.name for e in state.full_members if e.state is MemberState.ONLINE]
+    held = {node: set(started_without_quorum_on(state, node)) for node in online}
+    for node in (each for each in online if not local.reaches(each)):
+        if (
+            twice := {e for other in online if other != node for e in held[other]}
+            & held[node]
+        ):
+            text = (
+                f"a heartbeat of {node} or its eviction, to tell which of two holders"
+                f" keeps {abbreviate(sorted(twice))}"
+            )
+            yield {"kind": "confirmation", "node": node, "text": text}
+
+
 def survivor_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
     """Yield what this node does without quorum; `state` is the observed one."""
     what = f"node {local.node}"
@@ -148,7 +167,7 @@ def survivor_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDo
 
 
 def tiebreaker_problems(
-    state: Replicated, local: LocalView
+    state: Replicated, local: LocalView, work: PlannedWork
 ) -> Iterator[ProblemDocument]:
     """Yield why the tie-breaker would not let a survivor continue."""
     location = state.configuration.properties.tiebreaker
@@ -176,4 +195,5 @@ def tiebreaker_problems(
     elif is_whole and not (current and current.is_armed):
         text = f"the tie-breaker {location} is not in use yet"
         cause = "both nodes must vote, and test it first"
-        yield problem("tiebreaker-unusable", "warning", "tiebreaker", text, cause)
+        found = problem("tiebreaker-unusable", "warning", "tiebreaker", text, cause)
+        yield marked(found, is_planned=work.tests_tiebreaker)

@@ -44,7 +44,11 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
 from clusterd.views.disks import disk_problems, slow_disk_problems
-from clusterd.views.failover import failover_condition, failover_obstacles
+from clusterd.views.failover import (
+    NEEDS_FENCING,
+    failover_condition,
+    failover_obstacles,
+)
 from clusterd.views.failures import (
     Failure,
     describe_failures,
@@ -57,6 +61,7 @@ from clusterd.views.lease_end import observed_state, still_running
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.pair import survivor_problems, tiebreaker_problems
+from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
 from clusterd.views.promotion import (
     outdated_hint,
@@ -66,6 +71,7 @@ from clusterd.views.promotion import (
     unmonitored_problems,
 )
 from clusterd.views.protection import watchdog_problems
+from clusterd.views.recoveries import is_unusable_node
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
@@ -89,9 +95,9 @@ def problems(
     resources: list[ResourceDocument],
     known: Sequence[Failure],
     protection: Sequence[ProtectionDocument],
-    now_wall: float,
+    work: PlannedWork,
 ) -> list[ProblemDocument]:
-    """Return all problems, errors first. `known` is the result of `failures`.
+    """Return all problems, planned ones included. `known` is the result of `failures`.
 
     Without a majority, the lack of quorum comes first, and problems that are read from
     the replicated state are marked as last known.
@@ -111,48 +117,58 @@ def problems(
         shown = replace(observed_state(state, local), members=local.isolated.members)
     found = [
         *_unconfirmed_restore(state),
-        *node_problems(state, local),
+        *node_problems(state, local, work),
         *restart_loops(state),
-        *_resources(shown, resources, failed),
+        *_resources(shown, resources, failed, work),
         *removed_problems(state),
         *_refused_reloads(state),
         *_failed_notifications(state),
     ]
-    found += _other_failures(state, failed, tuple(found))
+    found += _other_failures(state, failed, [e for e in found if "planned" not in e])
     found += [
-        *_rollout_problems(state),
+        *_rollout_problems(state, work),
         *_degraded(state),
         *unmonitored_problems(state),
     ]
-    for each in failover_obstacles(state, resources, protection):
-        name, text = each.resource, f"{each.resource} cannot fail over"
-        found.append(
-            problem("no-failover", "warning", name, text, each.cause, each.hint)
-        )
-    found += rejoin_problems(state, now_wall)
-    found += replica_problems(
-        state, {e["what"] for e in found if e["kind"] == "no-failover"}
-    )
+    found += _failover_problems(state, resources, protection, work)
+    found += rejoin_problems(state, work.now_wall)
+    reported = {e["what"] for e in found if e["kind"] == "no-failover"}
+    for each in replica_problems(state, reported):
+        clone = state.configuration.top_of(ResourceName(each["what"]))
+        found.append(marked(each, is_planned=bool(clone and work.awaits_scores(clone))))
     found += watchdog_problems(state, protection)
     found += self_reset_problems(state, protection)
     found += fencing_problems(state)
-    found += [*balancer_problems(state), *disk_problems(state)]
+    found += [*balancer_problems(state, work), *disk_problems(state)]
     found += finding_problems(state, local)
     if local.is_last_known:  # The suggested commands need quorum.
         found = [
             {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
             for e in found
         ]
+    own = [*_quorum_problems(state, local), *survivor_problems(state, local)]
     found = [
-        *_quorum_problems(state, local),
-        *survivor_problems(state, local),
+        *(marked(each, is_planned=work.interrupts_contact(each)) for each in own),
         *_unreleased(state, local),
         *own_finding_problems(local),
         *found,
-        *tiebreaker_problems(state, local),
+        *tiebreaker_problems(state, local, work),
     ]
-    found = [*_split_brain(local), *found, *slow_disk_problems(local)]
-    return sorted(found, key=lambda each: each["severity"] != "error")
+    return [*_split_brain(local), *found, *slow_disk_problems(local)]
+
+
+def _failover_problems(
+    state: Replicated,
+    resources: Sequence[ResourceDocument],
+    protection: Sequence[ProtectionDocument],
+    work: PlannedWork,
+) -> Iterator[ProblemDocument]:
+    for each in failover_obstacles(state, resources, protection):
+        name, text = each.resource, f"{each.resource} cannot fail over"
+        found = problem("no-failover", "warning", name, text, each.cause, each.hint)
+        top = state.configuration.top_of(ResourceName(name))
+        is_planned = work.adds_node if top is None else work.awaits_replica(top)
+        yield marked(found, is_planned=is_planned and each.cause != NEEDS_FENCING)
 
 
 def _split_brain(local: LocalView) -> Iterator[ProblemDocument]:
@@ -203,7 +219,8 @@ def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
     own = state.member(local.node)
     if local.lease_valid or (own is not None and own.is_witness):
         return
-    if local.isolated is not None and not held_resources(state, local.node):
+    holds_nothing = not held_resources(state, local.node)
+    if holds_nothing and (local.isolated is not None or policy not in _KEEP_RUNNING):
         return
     if policy in _KEEP_RUNNING:
         text = (
@@ -299,7 +316,10 @@ def _quorum_hint(local: LocalView, unseen: list[NodeName]) -> str:
 
 
 def _resources(
-    state: Replicated, documents: list[ResourceDocument], failed: Failed
+    state: Replicated,
+    documents: list[ResourceDocument],
+    failed: Failed,
+    work: PlannedWork,
 ) -> Iterator[ProblemDocument]:
     by_name = {each["name"]: each for each in documents}
     short: dict[tuple[NodeName, ...], list[ProblemDocument]] = {}
@@ -308,10 +328,12 @@ def _resources(
         document = by_name[resource.name]
         yield from _multiply_active(resource, state)
         if isinstance(resource, Clone) and lacks_promoted(resource, document, state):
-            yield _not_promoted(resource, document, state, failed)
+            found = _not_promoted(resource, document, state, failed)
+            yield marked(found, is_planned=work.awaits_promotion(resource))
         if document["state"] == "unmanaged":
             if document["running"] < document["expected"]:
-                yield _down_in_maintenance(resource, document, state)
+                found = _down_in_maintenance(resource, document, state)
+                yield marked(found, is_planned=work.is_probed_again(resource))
         elif document["running"] < document["expected"]:
             found = _not_running(resource, by_name, state, failed)
             if resource.name in retried:  # Also while it is starting or stopping.
@@ -321,7 +343,9 @@ def _resources(
                 text = f"fence device {resource.name} is not monitored"
                 cause = "no node can run it at present; it is still used for fencing"
                 found |= {"severity": "warning", "text": text, "cause": cause}
-            if found["kind"] == "resource-hosts-offline" and document["running"]:
+            if resource.name not in retried and work.progresses(resource):
+                yield marked(found, is_planned=True)
+            elif found["kind"] == "resource-hosts-offline" and document["running"]:
                 short.setdefault(_offline_hosts(resource, state), []).append(found)
             else:
                 yield found
@@ -337,6 +361,10 @@ def _resources(
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike)
 
 
+def _on(found: ProblemDocument, results: Sequence[OperationResult]) -> ProblemDocument:
+    return {**found, "hosts": sorted({each.node for each in results})}
+
+
 def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
     """Report each resource whose last reload was refused, with the latest reason."""
     refused: dict[ResourceName, list[OperationResult]] = {}
@@ -350,7 +378,8 @@ def _refused_reloads(state: Replicated) -> Iterator[ProblemDocument]:
         cause = last.reason or f"exit {last.code.value}"
         hint = f"correct the cause, then: clusterctl resource reload {name}"
         since = last.finished_wall
-        yield problem("reload-failed", "warning", name, text, cause, hint, since)
+        found = problem("reload-failed", "warning", name, text, cause, hint, since)
+        yield _on(found, results)
 
 
 def _failed_notifications(state: Replicated) -> Iterator[ProblemDocument]:
@@ -367,7 +396,10 @@ def _failed_notifications(state: Replicated) -> Iterator[ProblemDocument]:
             f" clusterctl cleanup {name}"
         )
         since = last.finished_wall
-        yield problem("notification-failed", "warning", name, text, cause, hint, since)
+        found = problem(
+            "notification-failed", "warning", name, text, cause, hint, since
+        )
+        yield _on(found, [last])
 
 
 def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
@@ -384,7 +416,8 @@ def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
         text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
         cause = last.reason or f"its {last.operation} returned {last.code.value}"
         since = last.finished_wall
-        yield problem("resource-degraded", "warning", name, text, cause, hint, since)
+        found = problem("resource-degraded", "warning", name, text, cause, hint, since)
+        yield _on(found, results)
 
 
 def _not_promoted(
@@ -555,7 +588,10 @@ def _other_failures(
             continue
         if top is not None and not _failures_of(top, failed):
             continue  # The name no longer belongs to a primitive.
-        counted = [each for each in found if not _is_unusable_node(each)]
+        # A node on which it cannot run matters only if none is left (`failover`).
+        counted = [
+            e for e in found if not (e.is_current and is_unusable_node(e.result))
+        ]
         if not counted:
             continue
         parts = (e for e in (primitives_of(top) if top else ()) if e.name == name)
@@ -571,20 +607,6 @@ def _other_failures(
             f"clusterctl cleanup {name}",
             counted[0].count.last_wall,
         )
-
-
-def _is_unusable_node(failure: Failure) -> bool:
-    """Tell whether a probe only found that the resource cannot run on that node.
-
-    That is a problem only if no node is left (`failover`).
-    """
-    result = failure.result
-    return (
-        failure.is_current
-        and result is not None
-        and (result.operation, result.interval) == ("monitor", 0)
-        and result.code in (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
-    )
 
 
 def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
@@ -611,7 +633,8 @@ def removed_problems(state: Replicated) -> Iterator[ProblemDocument]:
             hint += f"; {override}"
         text = f"{name} was removed, but may still be running on {nodes}"
         since = last.finished_wall
-        yield problem("removed-stop-failed", "error", name, text, cause, hint, since)
+        found = problem("removed-stop-failed", "error", name, text, cause, hint, since)
+        yield _on(found, results)
 
 
 def _is_retried(state: Replicated, failure: OperationResult) -> bool:
@@ -621,7 +644,9 @@ def _is_retried(state: Replicated, failure: OperationResult) -> bool:
     return bool(history and count and is_retryable(view, history, count))
 
 
-def _rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
+def _rollout_problems(
+    state: Replicated, work: PlannedWork
+) -> Iterator[ProblemDocument]:
     """Yield an error for each halted rollout, and a warning for any other."""
     for each in state.status.rollouts:
         hint = f"clusterctl explain {each.clone}"
@@ -637,7 +662,8 @@ def _rollout_problems(state: Replicated) -> Iterator[ProblemDocument]:
         text = f"rollout of {each.clone} {phase}; old parameters: {outdated}"
         kind: ProblemKind = "rollout-halted" if each.is_halted else "rollout-unfinished"
         severity: Severity = "error" if each.is_halted else "warning"
-        yield problem(kind, severity, each.clone, text, each.cause, hint)
+        found = problem(kind, severity, each.clone, text, each.cause, hint)
+        yield marked(found, is_planned=work.rolls_out(each))
 
 
 def _undo_hint(rollout: Rollout, state: Replicated) -> str:

@@ -31,6 +31,7 @@ from clusterd.state.documents import (
     QuorumDocument,
     ResourceDocument,
     StatusDocument,
+    WaitDocument,
 )
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
@@ -46,10 +47,12 @@ from clusterd.views.load_balancers import (
     has_pool_outage,
 )
 from clusterd.views.pair import (
+    holder_waits,
     takeover_waits,
     two_holders_note,
     without_untested_tiebreaker,
 )
+from clusterd.views.planned_work import PlannedWork
 from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.provider_token import provider_token_problems
@@ -62,6 +65,10 @@ from clusterd.views.secrets import (
 )
 from clusterd.views.waits import wait_documents
 
+_OUTAGES = (
+    *("resource-failed", "resource-on-lost-node", "resource-hosts-offline"),
+    *("resource-not-running", "resource-not-promoted"),
+)
 _NODE_STATES: dict[MemberState, NodeStateName] = {
     MemberState.PENDING: "pending",
     MemberState.ONLINE: "online",
@@ -90,7 +97,8 @@ def _status_document(
     protection = protection_documents(
         without_untested_tiebreaker(present), local.timing
     )
-    found = problems(replicated, local, resources, failed, protection, now_wall)
+    work = PlannedWork(replicated, local, now_wall)
+    found = problems(replicated, local, resources, failed, protection, work)
     if not local.removal:
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall
@@ -98,21 +106,24 @@ def _status_document(
         found += provider_token_problems(replicated, now_wall)
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found += difference_problems(replicated)
-        found.sort(key=lambda each: each["severity"] != "error")
+    health = _health(present, local, resources, found, work)
+    steps = [each for each in found if _is_step(each)]
+    found = [_softened(each) for each in sorted(found, key=_rank) if not _is_step(each)]
+    is_active = bool(steps) or is_recovering(replicated, local)
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {
         "cluster": replicated.cluster,
         "node": local.node,
         "now_wall": now_wall,
         "freshness": {"age": local.freshness, "source": "replica"},
-        "health": _health(present, local, resources, found),
+        "health": health,
         "quorum": _quorum(local),
         "coordinator": _coordinator(replicated, local),
         "timing": local.timing,
         "term": replicated.term,
         "index": replicated.index,
-        "activity": "recovering" if is_recovering(replicated, local) else "stable",
-        "stable_since_wall": _stable_since(replicated, local),
+        "activity": "recovering" if is_active else "stable",
+        "stable_since_wall": None if is_active else _latest_event(replicated),
         "config": _config(replicated),
         "nodes": [_node(m, replicated, local, counts) for m in replicated.members],
         "holds": [
@@ -129,11 +140,31 @@ def _status_document(
     waits = list(takeover_waits(local))
     if local.has_quorum:  # Otherwise nothing else recovers, and a problem says so.
         waits = wait_documents(replicated, local.overdue, operations, resources)
-    if waits:
+        waits += holder_waits(replicated, local)
+    if waits := [*waits, *map(_step_wait, steps)]:
         document["waits"] = waits
     if note := two_holders_note(replicated):
         document["notes"] = [note]
     return document
+
+
+def _is_step(found: ProblemDocument) -> bool:
+    """Tell whether it only says that planned work has yet to bring something up."""
+    return "planned" in found and found["kind"].startswith(("resource-", "pool-"))
+
+
+def _step_wait(found: ProblemDocument) -> WaitDocument:
+    return {"kind": "planned", "node": "", "text": f"planned work: {found['text']}"}
+
+
+def _rank(found: ProblemDocument) -> tuple[bool, bool]:
+    """Put errors first and planned entries last, except that about quorum."""
+    is_last = "planned" in found and found["kind"] != "no-quorum"
+    return is_last, found["severity"] != "error"
+
+
+def _softened(found: ProblemDocument) -> ProblemDocument:
+    return {**found, "severity": "warning"} if "planned" in found else found
 
 
 def resource_documents(state: Replicated, local: LocalView) -> list[ResourceDocument]:
@@ -167,18 +198,23 @@ def _health(
     local: LocalView,
     resources: list[ResourceDocument],
     found: list[ProblemDocument],
+    work: PlannedWork,
 ) -> Health:
-    if local.diverged or not local.has_majority:
+    if local.diverged or local.removal:
         return "FAILED"
+    if not local.has_majority:
+        return "UNKNOWN" if work.is_restarting else "FAILED"
     if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"
     pairs = zip(state.configuration.resources, resources, strict=True)
     retried = failed_starts(state)
-    if any(_is_down(resource, each, state, retried) for resource, each in pairs):
+    steps = {each["what"] for each in found if _is_step(each)}
+    steps -= {e["what"] for e in found if "planned" not in e and e["kind"] in _OUTAGES}
+    if any(_is_down(r, e, state, retried) for r, e in pairs if r.name not in steps):
         return "FAILED"
     tops = zip(state.configuration.resources, resources, strict=True)
     stopped = {n for top, e in tops if not e["expected"] for n in names_within(top)}
-    if has_pool_outage(state, stopped):
+    if has_pool_outage(state, stopped, work):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 
@@ -223,9 +259,7 @@ def is_recovering(replicated: Replicated, local: LocalView) -> bool:
     )
 
 
-def _stable_since(replicated: Replicated, local: LocalView) -> float | None:
-    if is_recovering(replicated, local):
-        return None
+def _latest_event(replicated: Replicated) -> float | None:
     return max((each.at_wall for each in replicated.history), default=None)
 
 

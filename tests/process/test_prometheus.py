@@ -37,7 +37,7 @@ case $1 in
 meta-data) cat <<END
 <resource-agent name="Unrated"><version>1.1</version><parameters/><actions>
 $(printf '<action name="%s" timeout="10s"/>' start stop promote demote)
-<action name="monitor" timeout="10s" interval="10s"/>
+<action name="monitor" timeout="4s" interval="1s"/>
 </actions></resource-agent>
 END
 ;;

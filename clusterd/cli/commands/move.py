@@ -45,7 +45,7 @@ def _hold_command(command_name: str, help_text: str) -> click.Command:
             "resource": name,
             "node": node,
             "message": options["message"],
-            "until_wall": expiry_time(options["duration"], options["until"]),
+            "until_wall": expiry_time(session, options["duration"], options["until"]),
         }
         undo = f"clusterctl resource un{command_name} {name} {node}"
         return run_change(session, command_name, args, options, undo=undo)

@@ -65,7 +65,7 @@ def standby(
     args: dict[str, Json] = {
         "nodes": [*targets],
         "message": options["message"],
-        "until_wall": expiry_time(options["duration"], options["until"]),
+        "until_wall": expiry_time(session, options["duration"], options["until"]),
         "until_reboot": options["until_reboot"],
         "override": list(options["override"]),
     }
@@ -152,7 +152,7 @@ def maintenance(
     """
     where = {"node": node, "resource": resource}
     flags = "".join(f" --{key} {value}" for key, value in where.items() if value)
-    end = expiry_time(duration, until)
+    end = expiry_time(session, duration, until)
     args: dict[str, Json] = {
         "on": state == "on",
         **where,

@@ -145,19 +145,19 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
 
 
 def _problem_metric(problems: Iterable[ProblemDocument], remotes: set[str]) -> Metric:
-    """Leave out what is only last known: the nodes with quorum know better."""
+    """Leave out what is planned, and what the nodes with quorum know better."""
     shared = {f"node {each}": "remote members" for each in remotes}
     found = dict.fromkeys(
         (each["kind"], each["severity"], shared.get(subject, subject))
         for each in problems
-        if not each.get("last_known")
+        if not each.get("last_known") and not each.get("planned")
         for subject in each.get("resources")
         or [f"node {name}" for name in each.get("nodes", ())]
         or [each["what"]]
     )
     return metric_family(
         "problem",
-        "1 for each current problem shown by clusterctl status.",
+        "1 for each current problem shown by clusterctl status, unless it is planned.",
         [({"kind": k, "severity": s, "subject": w}, 1) for k, s, w in found],
     )
 

@@ -452,6 +452,10 @@ class Pair:
         yield from self._tiebreaker.on_answer(answer, context)
         yield from self._continue_alone(self._claimed_state(context))
 
+    def untested_for(self, now: float) -> float:
+        """Return for how many seconds the tie-breaker has awaited its test."""
+        return self._tiebreaker.untested_for(now)
+
     def tiebreaker_reports(self, context: Context) -> dict[NodeName, TiebreakerReport]:
         """Return the reports of this node and, if it is heard, of its partner."""
         found = {self._name: self._tiebreaker.status_report(context.now)}

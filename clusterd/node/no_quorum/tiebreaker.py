@@ -12,6 +12,7 @@ from zlib import crc32
 
 from clusterd.coordinator.membership import Context
 from clusterd.model.agent import AgentName
+from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
 from clusterd.model.pair import pair_members
@@ -71,6 +72,7 @@ class Tiebreaker:
         self.found = ""
         """The latest round that a monitor has found in the storage."""
         self._doubted = ""
+        self._untested_since: float | None = None
         self._vanished: dict[str, float] = {}
         """When the latest rounds that had passed their test were found missing."""
 
@@ -82,12 +84,23 @@ class Tiebreaker:
         fault = "its rounds keep disappearing; another cluster may be deleting them"
         return replace(self.report, fault=self.report.fault or fault)
 
+    def untested_for(self, now: float) -> float:
+        """Return for how many seconds two online nodes have had no armed round."""
+        return 0.0 if self._untested_since is None else now - self._untested_since
+
     def maintain(
         self, context: Context, *, has_quorum: bool, is_coordinator: bool
     ) -> Iterator[TiebreakerOutput]:
         """Check the current round; as coordinator, also create, arm or retire it."""
         current, wanted = context.state.tiebreaker, _wanted_round(context.state)
         token = current.token if current else ""
+        is_whole = all(
+            e.state is MemberState.ONLINE for e in context.state.full_members
+        )
+        if not (wanted and is_whole) or (current and current.is_armed):
+            self._untested_since = None
+        elif self._untested_since is None:
+            self._untested_since = context.now
         if current is None and not (wanted and is_coordinator):
             self.report = None
             return

@@ -70,10 +70,10 @@ def keeps_lease(world, name, seconds):
     return was_valid
 
 
-def status(world, name):
+def status(world, name, later=0.0):
     machine = world.machine(name)
     view = local_view(machine.facts(world.now), machine.state, machine.settings)
-    return status_document(machine.state, view, WALL + world.now)
+    return status_document(machine.state, view, WALL + world.now + later)
 
 
 def problems(world, name):

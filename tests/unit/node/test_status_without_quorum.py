@@ -54,7 +54,7 @@ def test_lost_quorum_is_the_first_problem(kind: str, votes: str) -> None:
     assert first["text"] == f"no quorum: this node sees {votes}"
     assert first["next"].startswith("start or reconnect 2 of n1, n2, n3;")
     assert first["next"].endswith("lost: clusterctl cluster recover")
-    assert [each["what"] for each in others] == ["node n4"] * (kind != "witness")
+    assert others == [], "it held nothing, so the end of its lease is no problem"
     assert [each["reachable"] for each in status["nodes"]] == [False] * 3 + [True]
 
 

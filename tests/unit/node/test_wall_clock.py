@@ -6,8 +6,9 @@ import pytest
 
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta
+from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import LeadershipRequested
-from clusterd.state.command import IssueToken
+from clusterd.state.command import IssueToken, SetHold
 from clusterd.state.reply import Accepted
 from tests.unit.node.configured import calls, running
 from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
@@ -110,3 +111,27 @@ def test_date_rule_is_evaluated_again_when_the_clock_is_set_back() -> None:
     world.run(1.0)
 
     assert len(calls(world, "start")) == 1
+
+
+@pytest.mark.parametrize("jump", [-2 * HOUR, 2 * HOUR])
+@pytest.mark.parametrize("when", ["before", "after", "with a new coordinator"])
+def test_hold_lasts_for_its_duration_if_the_coordinators_clock_is_wrong(jump, when):
+    world = three_with_vip()
+    leader, (holder,) = world.leader(), world.holders()
+    other = N2 if leader == N1 else N1
+    if when == "before":
+        world.computers[leader].wall_error = jump
+    wall = WALL + world.now
+    hold = Hold(kind=HoldKind.MAINTENANCE, since_wall=wall, until_wall=wall + 6.0)
+    world.request(other, SetHold(hold=hold))
+    world.computers[holder].active.clear()
+    world.run(1.0)
+    world.computers[leader].wall_error = jump
+    if when == "with a new coordinator":
+        world.computers[other].wall_error = jump
+        world.feed(other, LeadershipRequested())
+
+    world.run(4.5)
+    assert (world.state(other).status.holds, world.holders()) == ((hold,), [])
+    world.run(1.5)
+    assert world.state(other).status.holds == ()

@@ -9,6 +9,7 @@ from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import CleanUp, Configure, Intend, SetHold
 from clusterd.state.documents import StatusDocument
+from clusterd.views.recoveries import STEP_GAP
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
@@ -110,7 +111,7 @@ def test_clone_without_an_eligible_node_has_failed() -> None:
     assert _status(backend)["health"] == "FAILED"
 
 
-def test_clone_whose_only_instance_is_stopping_has_failed() -> None:
+def test_clone_whose_only_instance_is_stopping_for_too_long_has_failed() -> None:
     backend = FakeBackend.with_nodes("n1", text=CLONE % "")
     history = backend.state().status.of(N1, APP)
     assert history is not None
@@ -119,6 +120,8 @@ def test_clone_whose_only_instance_is_stopping_has_failed() -> None:
 
     backend.commit(Intend(operations=(stop,), wall=backend.wall))
 
+    assert _status(backend)["health"] == "DEGRADED"
+    backend.wall += stop.timeout + 2 * STEP_GAP
     status = _status(backend)
     assert (status["resources"][0]["state"], status["health"]) == ("stopping", "FAILED")
 
@@ -132,6 +135,7 @@ def test_promotable_clone_needs_a_promoted_instance(settings: str, health: str) 
     text = CLONE % f", promotable: true{settings}"
     text = text.replace("App'", f"App', operations: {{monitor: {monitors}}}")
     backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
+    backend.wall += 60.0  # The agent has had time to set its scores.
     before = _status(backend)["health"]
 
     backend.rate("app", n1=10, n2=5)

@@ -10,7 +10,8 @@ class BreakDocument(TypedDict):
     is false. For a clone, `staying` of its `copies` instances keep running; if
     `promoted`, only promoted instances are counted. `outage`: for a while or for good,
     nothing provides the service. `confirm_off`: it lasts until an operator has
-    confirmed that these nodes are off.
+    confirmed that these nodes are off. `port`: only this port of a load balancer is
+    closed.
     """
 
     resource: str
@@ -21,6 +22,7 @@ class BreakDocument(TypedDict):
     promoted: bool
     outage: bool
     confirm_off: NotRequired[list[str]]
+    port: NotRequired[int]
 
 
 class RolloutDocument(TypedDict):

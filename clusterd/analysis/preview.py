@@ -12,12 +12,14 @@ from clusterd.analysis.documents import BreakDocument, OutlookDocument, RolloutD
 from clusterd.analysis.scenario import LiveScenario
 from clusterd.analysis.simulation import Simulation, run_simulation, simulation_document
 from clusterd.model.cluster import ClusterState
+from clusterd.model.configuration import Configuration
 from clusterd.model.names import history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.status import Status
 from clusterd.model.transition import ActionKind, Transition
 from clusterd.policy.live.cib_rollouts import without_waiting_changes
 from clusterd.policy.live.transition import to_transition
+from clusterd.state.activity import is_active
 from clusterd.state.prediction import state_after
 from clusterd.state.replicated import Replicated
 
@@ -49,6 +51,27 @@ def preview_scenario(scenario: LiveScenario) -> OutlookDocument:
         "interruptions": list(interruptions.values()),
         "rollouts": list(rollouts.values()),
     }
+
+
+def closed_ports(before: ClusterState, new: Configuration) -> Iterator[BreakDocument]:
+    """Yield the ports that running load balancers give up, which needs no operation."""
+    kept = {e.name: {each.port for each in e.listeners} for e in new.load_balancers}
+    status = before.status
+    for old in before.configuration.load_balancers:
+        proxies = (status.of(node, old.proxy) for node in status.nodes_with(old.proxy))
+        if old.name not in kept or not any(map(is_active, proxies)):
+            continue
+        for port in sorted({each.port for each in old.listeners} - kept[old.name]):
+            yield {
+                "resource": old.name,
+                "seconds": None,
+                "measured": False,
+                "staying": 0,
+                "copies": 0,
+                "promoted": False,
+                "outage": True,
+                "port": port,
+            }
 
 
 def _merge(first: BreakDocument, then: BreakDocument) -> BreakDocument:

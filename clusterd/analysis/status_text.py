@@ -159,6 +159,8 @@ def confirmation_text(interruption: BreakDocument) -> str:
 def interruption_text(interruption: BreakDocument) -> str:
     """Return one sentence about an interrupted resource."""
     name, seconds = interruption["resource"], interruption["seconds"]
+    if "port" in interruption:
+        return f"{name} stops listening on port {interruption['port']}"
     lasting, brief = "stops and is not restarted", "is interrupted"
     if interruption["copies"]:
         share = f"{interruption['staying']} of {interruption['copies']}"

@@ -11,8 +11,9 @@ from clusterd.api.plan_view import format_score
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.promotion import promotion_score
-from clusterd.model.reason import Placement
+from clusterd.model.reason import NodeScore, Placement
 from clusterd.model.resource import Clone
+from clusterd.model.score import INFINITY
 from clusterd.model.status import Move
 from clusterd.model.transition import Transition
 from clusterd.state.activity import instance_primitives, promoted_nodes
@@ -63,7 +64,15 @@ def _placement_obstacle(move: Move, placement: Placement | None) -> str:
     if move.is_promotion:
         return ""  # The placement scores do not decide which instance is promoted.
     shown = [s for s in placement.scores if move.node in (None, s.node)]
-    return "; ".join(format_score(each) for each in shown)
+    return "; ".join(_score_obstacle(each) for each in shown)
+
+
+def _score_obstacle(score: NodeScore) -> str:
+    """Name what excludes a node; if nothing does, show why its score is too low."""
+    ban = next((each for each in score.parts if each.score <= -INFINITY), None)
+    if ban is None:
+        return format_score(score)
+    return f"{score.node}: {ban.what} {ban.source}".rstrip()
 
 
 def state_after_move(

@@ -4,7 +4,7 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.analysis.documents import OutlookDocument
-from clusterd.analysis.preview import preview_scenario
+from clusterd.analysis.preview import closed_ports, preview_scenario
 from clusterd.analysis.scenario import LiveScenario, scenario_from
 from clusterd.api.protocol import Json
 from clusterd.cli.config_files import ConfigFile
@@ -22,7 +22,11 @@ from clusterd.wire.codec import from_data
 
 def preview_configuration(session: Session, configuration: Json) -> OutlookDocument:
     """Return the effects of applying a configuration. Raises ApiError."""
-    return preview_scenario(_with_configuration(live_scenario(session), configuration))
+    before = live_scenario(session)
+    after = _with_configuration(before, configuration)
+    document = preview_scenario(after)
+    document["interruptions"] += closed_ports(before.state, after.state.configuration)
+    return document
 
 
 def with_config_text(

@@ -116,7 +116,10 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
 def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
     """Return the same result as the daemon, but without checking agents."""
     from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER  # noqa: PLC0415
+    from clusterd.config.diagnostic import Code  # noqa: PLC0415
+    from clusterd.config.late_diagnostics import add_diagnostics  # noqa: PLC0415
     from clusterd.config.loader import load  # noqa: PLC0415  # Loads yaml.
+    from clusterd.model.fence_checks import device_faults  # noqa: PLC0415
 
     session.inform(
         "agents and their parameters were not checked (no daemon was contacted)"
@@ -124,6 +127,15 @@ def _validate_offline(session: Session, file: ConfigFile) -> ValidationAnswer:
     loaded = load(
         file.expanded.text, file=file.name, metadata=None, nodes=UNKNOWN_CLUSTER
     )
+    for fault in device_faults(loaded.configuration) if loaded.configuration else ():
+        loaded = add_diagnostics(
+            loaded,
+            file.expanded.text,
+            file.name,
+            Code.FENCING,
+            [fault.text],
+            fault.hint,
+        )
     found = [diagnostic_document(each) for each in loaded.diagnostics]
     return {"ok": loaded.configuration is not None, "diagnostics": found}
 

@@ -3,6 +3,7 @@
 import os
 import signal
 import time
+from contextlib import suppress
 from functools import partial
 from typing import TypedDict, Unpack, cast, get_args
 
@@ -35,6 +36,7 @@ from clusterd.cli.reloading import (
 )
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import render_nodes, render_resources
+from clusterd.cli.rolling_upgrade import warn_of_short_lease
 from clusterd.cli.session import Session
 from clusterd.state.builds import PROCESSES, BuildsDocument
 from clusterd.state.documents import NodeDocument, NodeStateName
@@ -299,6 +301,9 @@ def reload(session: Session, node: str | None, processes: tuple[str, ...]) -> No
         wanted = [
             each for each in PROCESSES if each in (processes or before["running"])
         ]
+        if "daemon" in wanted:
+            with suppress(ApiError):  # A node without a cluster has no lease.
+                warn_of_short_lease(session, session.status())
         (after,) = reload_processes(session, nodes, wanted)
     session.print_result(BuildsDocument, after, builds_table([after]))
 

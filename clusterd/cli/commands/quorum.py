@@ -14,6 +14,7 @@ from clusterd.cli.options import (
     complete_nodes,
     session_options,
 )
+from clusterd.cli.render.status import quorum_text
 from clusterd.cli.session import Session
 from clusterd.state.documents import NodeDocument, QuorumDocument
 
@@ -51,9 +52,8 @@ def status(session: Session) -> int:
     needed = found["expected"] // 2 + 1
     spare = max(found["votes"] - needed, 0)
     votes: QuorumStatusDocument = {**found, "needed": needed, "may_fail": spare}
-    label = "quorum" if found["has"] else "NO QUORUM"
     rest = f": {spare} more may fail" if found["has"] else ""
-    head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"
+    head = f"{quorum_text(found)}, {needed} needed{rest}"
     rows = [_row(each, found["reachable"]) for each in document["nodes"]]
     lines = (line(head), BLANK_LINE, *table(("NODE", "VOTE", "STATE"), rows))
     session.print_result(QuorumStatusDocument, votes, lines)

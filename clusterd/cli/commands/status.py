@@ -49,7 +49,7 @@ _ABOUT_THE_VIEW = ("quorum", "membership", "freshness")
     help="Print one line and exit with 0-3, as a Nagios plugin.",
 )
 @click.option(
-    "--problems", is_flag=True, help="Show only problems; exit 2 if there are any."
+    "--problems", is_flag=True, help="Show only problems; exit 2 if any is not planned."
 )
 @session_options(*FORMATS)
 def status(
@@ -90,7 +90,8 @@ def status(
         return _watch(session, names, watch_every, layout)
     document = filter_status(session.status(), names)
     _show(session, document, layout)
-    return Exit.NO if problems and document["problems"] else Exit.DONE
+    has_problems = any(not each.get("planned") for each in document["problems"])
+    return Exit.NO if problems and has_problems else Exit.DONE
 
 
 def _show(session: Session, document: StatusDocument, layout: StatusLayout) -> None:
@@ -168,7 +169,13 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
             each
             for each in document["problems"]
             if each["what"].removeprefix("node ") in kept
-            or not kept.isdisjoint(each.get("nodes", ()))
+            or not kept.isdisjoint(
+                (
+                    *each.get("nodes", ()),
+                    *each.get("hosts", ()),
+                    *each.get("resources", ()),
+                )
+            )
             or each["what"] in _ABOUT_THE_VIEW
         ],
         "failures": [f for f in document["failures"] if f["resource"] in kept],

@@ -33,6 +33,7 @@ from clusterd.state.documents import (
     NodeDocument,
     NodeStateName,
     ProblemDocument,
+    QuorumDocument,
     StatusDocument,
     WaitDocument,
 )
@@ -110,10 +111,9 @@ def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
 
 
 def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
-    quorum, config = document["quorum"], document["config"]
-    has = "quorum" if quorum["has"] else "NO QUORUM"
+    config = document["config"]
     facts = [
-        f"{has} {quorum['votes']}/{quorum['expected']}",
+        quorum_text(document["quorum"]),
         f"coordinator {document['coordinator'] or 'none'}",
         _activity(document, layout.calendar),
         f"config v{config['version']}{_config_age(document)}",
@@ -138,6 +138,18 @@ def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
             f"only its own part is shown; the whole cluster is known to {names}"
         )
     return (*head, *(line(Span(each, Style.DIM)) for each in notes))
+
+
+def quorum_text(quorum: QuorumDocument) -> str:
+    """Return `quorum 2/3`, without the votes if they are not what is missing."""
+    votes = f"{quorum['votes']}/{quorum['expected']}"
+    if quorum["has"]:
+        return f"quorum {votes}"
+    return (
+        "NO QUORUM"
+        if 2 * quorum["votes"] > quorum["expected"]
+        else f"NO QUORUM {votes}"
+    )
 
 
 def _is_all_unmanaged(document: StatusDocument) -> bool:
@@ -222,7 +234,10 @@ def _problem(problem: ProblemDocument, now: float) -> _Note:
     ago = (
         "" if since is None or now - since < 1 else f", {format_span(now - since)} ago"
     )
-    return _Note(sign, f"{problem['text']}{cause}{ago}", problem["next"])
+    text = f"{problem['text']}{cause}{ago}"
+    if problem.get("planned"):
+        return _Note(Span("•"), f"planned: {text}", "")
+    return _Note(sign, text, problem["next"])
 
 
 def _waits(waits: Sequence[WaitDocument], layout: StatusLayout) -> list[_Note]:
@@ -342,8 +357,9 @@ def nagios_result(document: StatusDocument) -> tuple[str, int]:
         for state, words in _OTHER_STATES.items()
         if state in states
     )
-    worst = [each["text"] for each in document["problems"][:3]]
-    facts = "; ".join(worst) or (
+    steps = [each for each in document.get("waits", ()) if each["kind"] == "planned"]
+    worst = [e["text"] for e in document["problems"]] + [e["text"] for e in steps]
+    facts = "; ".join(worst[:3]) or (
         f"{online} of {len(nodes)} nodes online{others}, {running} resources running"
     )
     facts = facts.replace("|", "/")  # A `|` would start the performance data.

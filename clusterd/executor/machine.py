@@ -393,8 +393,8 @@ class ExecutorMachine:
         queue = self._queue_for(noticed.instance)
         if queue.is_changing:
             return
-        what = f"{noticed.instance}: {noticed.what}"
-        self._log("resource-event", Level.NOTICE, what)
+        what = f"monitoring {noticed.instance} ahead of schedule: {noticed.what}"
+        self._log("resource-event", Level.INFO, what)
         monitor = queue.monitor()
         if monitor is None:
             operation = self._parameters.event_monitor(noticed.instance)

@@ -284,9 +284,7 @@ class RunnerService:
             self._warn(f"cannot remove the files of `{request.instance}`: {error}")
 
     def _on_cgroup_empty(self, instance: str) -> None:
-        self._send(
-            Noticed(instance=instance, what="the resource's last process exited")
-        )
+        self._send(Noticed(instance=instance, what="its cgroup has become empty"))
 
     def _warn(self, text: str) -> None:
         self._server.send(Trouble(text=text))

@@ -454,9 +454,7 @@ def test_empty_cgroup_is_reported_once(tmp_path: Path, cgroup: Path) -> None:
         os.kill(int(last), signal.SIGKILL)
 
         noticed = daemon.expect(Noticed)
-        assert noticed == Noticed(
-            instance="vip", what="the resource's last process exited"
-        )
+        assert noticed == Noticed(instance="vip", what="its cgroup has become empty")
         daemon.run(run_request(agent, run="r3", watch=True))
         assert daemon.notices() == []
 

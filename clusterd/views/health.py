@@ -38,7 +38,11 @@ from clusterd.views.certificates import (
 from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.failures import restart_loops
-from clusterd.views.pair import awaits_tiebreaker, takeover_obstacle
+from clusterd.views.pair import (
+    awaits_tiebreaker,
+    takeover_obstacle,
+    without_untested_tiebreaker,
+)
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
 from clusterd.views.secrets import behind_problems, difference_problems
@@ -99,7 +103,7 @@ def health_document(
         _document("secrets", "warning", e["text"], e["next"])
         for e in (*behind_problems(state), *difference_problems(state))
     ]
-    protection = protection_documents(state, timing)
+    protection = protection_documents(without_untested_tiebreaker(state), timing)
     checks += [_document("protection", "ok", *each) for each in summaries(protection)]
     if state.cluster and vitals and not state.is_remote(found[0].node):
         checks += [

@@ -5,6 +5,7 @@ They are served from the local replica, so they also work without quorum.
 
 import asyncio
 import json
+import os
 from dataclasses import asdict, replace
 from typing import Annotated, Any, Literal
 
@@ -22,6 +23,7 @@ from clusterd.api.registry import Emit, MethodGroup, Remote, Web
 from clusterd.api.responses import DaemonDocument, MetricsDocument
 from clusterd.api.state_parts import join_state, scheduler_state, split_state
 from clusterd.api.status_reader import STEP_PAUSE, read_status
+from clusterd.host.agent_files import TRIAL_VARIABLE
 from clusterd.host.build import LOADED_BUILD
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName
@@ -38,6 +40,7 @@ from clusterd.views.health import (
     waiting_health_document,
 )
 from clusterd.views.status import history_since
+from clusterd.views.trial import without_host_checks
 from clusterd.wire.peer_calls import FACTS, USAGE, Failure
 
 methods = MethodGroup("Status")
@@ -166,6 +169,8 @@ async def check_health(context: RequestContext) -> HealthDocument:
         for each in document["checks"]
         if not (live.is_remote and each["check"] in _CLUSTER_CHECKS)
     ]
+    if TRIAL_VARIABLE in os.environ:
+        document["checks"] = without_host_checks(document["checks"])
     return document
 
 

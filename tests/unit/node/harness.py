@@ -320,7 +320,7 @@ class World:
             node=name,
             address=f"{host}:7447",
             is_witness=is_witness,
-            wall=WALL,
+            wall=WALL + self.now,
             version=__version__ if is_remote else "",
             key_digest=sha256(name.encode()).hexdigest() if is_remote else "",
         )

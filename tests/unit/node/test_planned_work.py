@@ -53,7 +53,12 @@ constraints:
     - {{first: dbs, first-action: promote, then: ip, then-action: start}}
     - {{first: both, then: app}}
 """
-POWER = "resources:\n  power: {agent: fence:fence_x, params: {pcmk_host_list: n1 n2}}\n"
+POWER = """\
+resources:
+  power:
+    agent: fence:fence_x
+    params: {pcmk_host_list: n1 n2}
+"""
 KINDS = {
     "one": (1, SITE),
     "bare": (2, SITE),
@@ -257,7 +262,11 @@ DISABLED = "app: {agent: test:Echo, meta: {target-role: stopped, "
         ("three", 2.0),
         ("tiebreaker", 2.0),
         ("one", 30.0),
-        *(pytest.param(e, 30.0, marks=pytest.mark.long) for e in [*KINDS][1:]),
+        pytest.param("fence", 15.0, marks=pytest.mark.long),  # Its timeout is 20 s.
+        *(
+            pytest.param(each, 30.0, marks=pytest.mark.long)
+            for each in ("bare", "tiebreaker", "three")
+        ),
     ],
 )
 def test_planned_work_causes_no_problem(kind, start):

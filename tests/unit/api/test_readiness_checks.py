@@ -1,6 +1,5 @@
 """Which node is asked about which program, and who learns the result."""
 
-
 import pytest
 
 from clusterd.model.user import Role

@@ -160,7 +160,7 @@ def run_round(runner: RoundRunner, plan: Plan) -> None:
 
 @contextlib.contextmanager
 def administrator(runner: RoundRunner) -> Iterator["Administrator"]:
-    """Add a group with an address, a route, a mount and two services, and an `Alert`."""
+    """Add an `Alert`, and a group of an address, a route, a mount and two services."""
     site = runner.site
     added: Tree = {f"config/resources/{name}": e for name, e in _RESOURCES.items()}
     added["config/groups/depot"] = {"members": [*_RESOURCES]}

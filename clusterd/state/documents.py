@@ -72,6 +72,7 @@ ProblemKind = Literal[
     "resource-degraded",
     "resource-unmonitored",
     "removed-stop-failed",
+    "stop-failure-ignored",
     "host-unexpected",
     "host-missing",
     "host-unobserved",

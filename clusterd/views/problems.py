@@ -76,7 +76,7 @@ from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 from clusterd.views.self_reset import self_reset_problems
-from clusterd.views.stops import override_hint
+from clusterd.views.stops import ignored_stop_problems, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 _LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
@@ -121,6 +121,7 @@ def problems(
         *restart_loops(state),
         *_resources(shown, resources, failed, work),
         *removed_problems(state),
+        *ignored_stop_problems(state),
         *_refused_reloads(state),
         *_failed_notifications(state),
     ]

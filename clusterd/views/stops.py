@@ -1,9 +1,15 @@
-"""Advice on stops that have failed."""
+"""Advice on stops that have failed, and warnings of those that were ignored."""
 
+from collections.abc import Iterator
+
+from clusterd.model.activity import may_be_active
+from clusterd.model.agent import SCRIPT
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.state.documents import ProblemDocument
 from clusterd.state.failed_stops import is_remembered, unconfirmed_stops
 from clusterd.state.replicated import Replicated
+from clusterd.views.problem_document import problem
 
 
 def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
@@ -17,3 +23,24 @@ def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
             f" the upgrade, and run: {step}"
         )
     return f"if you have stopped it by hand: {step}"
+
+
+def ignored_stop_problems(state: Replicated) -> Iterator[ProblemDocument]:
+    """Yield a warning for each `Script` whose failed `stop_command` was ignored."""
+    for history in state.status.history.values():
+        stop, node = history.last, history.node
+        if stop is None or not stop.reason or may_be_active(history):
+            continue
+        name = history_name(history.instance)
+        primitive = state.configuration.primitive(name)
+        if stop.operation == "stop" and primitive and primitive.agent == SCRIPT:
+            found = problem(
+                "stop-failure-ignored",
+                "warning",
+                name,
+                f"the stop of {name} on {node} has not done its work",
+                stop.reason,
+                f"complete it by hand, then: clusterctl cleanup {name} --node {node}",
+                stop.finished_wall,
+            )
+            yield {**found, "hosts": [node]}

@@ -6,13 +6,17 @@ from clusterd.api.change import Author
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.handlers.resources import cleanup
 from clusterd.executor.inputs import AgentExited
+from clusterd.model.agent import SCRIPT
+from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
+from clusterd.model.resource import Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.expectations import Trace, expectations
 from clusterd.state.command import CleanUp, SetHold
 from clusterd.views.stops import override_hint
 from tests.unit.node.configured import calls, running
-from tests.unit.node.harness import N1, N2, N3
+from tests.unit.node.harness import N1, N2, N3, three
+from tests.unit.node.pairs import problems
 from tests.unit.node.test_stop_evidence import APP, failed_stop
 
 CLASS_STOP = APP.format(more="meta: {release: stop, migration-threshold: 1}")
@@ -94,3 +98,24 @@ def test_address_that_outlasts_a_stop_is_searched_for_on_the_host():
     (found,) = expectations(world.state(N1), world.state(N1).member(N1))
 
     assert found.left == (Trace("address", "192.0.2.7", ("eth0",)),)
+
+
+def test_ignored_failure_of_a_scripts_stop_is_a_problem_until_a_cleanup():
+    world = three()
+    world.configure(N1, Configuration(resources=(Primitive(name="app", agent=SCRIPT),)))
+    world.settle()
+    (node,) = (name for name, each in world.computers.items() if each.active)
+    stderr = "ocf-exit-reason:ignored: stop_command: timed out\n"
+    world.computers[node].faults["app", "stop"] = AgentExited(
+        run="", status=0, stderr=stderr
+    )
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=node)))
+    world.run(2)
+    world.computers[node].active.clear()
+
+    found = problems(world, N1)["stop-failure-ignored"]
+    world.request(N1, CleanUp())
+    world.run(1)
+
+    assert found["cause"] == "ignored: stop_command: timed out"
+    assert "stop-failure-ignored" not in problems(world, N1)

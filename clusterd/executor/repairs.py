@@ -21,6 +21,7 @@ REPAIR_TIMEOUT = 1.0
 REPAIRS_MAX, REPAIR_WINDOW = 5, 30.0
 """One more removal within so many seconds is a failure."""
 
+_START_TIMEOUT = 5.0
 _REPAIRABLE = (ExitCode.NOT_RUNNING, ExitCode.GENERIC_ERROR)
 
 
@@ -85,7 +86,8 @@ def repair_operation(monitor: Operation) -> Operation:
         operation="start",
         interval=0.0,
         start_delay=0.0,
-        meta=monitor.resource_meta,
+        timeout=min(monitor.timeout, _START_TIMEOUT),
+        meta={**monitor.resource_meta, "repair": "true"},
     )
 
 

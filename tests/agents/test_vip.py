@@ -18,6 +18,11 @@ from tests.agents.runner import AGENTS, Resource
 pytestmark = [pytest.mark.lab, pytest.mark.light]
 
 IPV4, IPV6 = "192.0.2.10", "2001:db8::10"
+REPAIR = {"OCF_RESKEY_CRM_meta_repair": "true"}
+SECOND_LINK = (
+    "ip link add svc0 type veth peer name svc1; ip link set svc0 up;"
+    " ip link set svc1 up; ip route add default via 192.0.2.2"
+)
 
 
 @pytest.fixture
@@ -181,6 +186,42 @@ def test_answer_from_the_gateway_is_described_as_a_possible_proxy(machines, tmp_
 
     assert reason.startswith(f"the gateway (MAC address {right.mac()}")
     assert "`collision_check: off`" in reason
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ("ip addr flush dev svc0", ["svc0", "198.51.100.9/24"]),
+        ("ip addr flush dev svc0; ip link set svc0 down", []),
+        ("ip link del svc0", []),
+    ],
+)
+def test_repair_uses_the_former_interface_and_prefix_or_fails(
+    machines, tmp_path, change, expected
+):
+    left, _ = machines
+    left.run("sh", "-ec", f"{SECOND_LINK}; ip addr add 198.51.100.1/24 dev svc0")
+    vip(left, tmp_path, ip="198.51.100.9").run("start")
+    left.run("sh", "-ec", change)
+
+    outcome = vip(left, tmp_path, REPAIR, ip="198.51.100.9").run("start")
+
+    found = left.run("ip", "-o", "addr", "show", "to", "198.51.100.9").split()
+    assert (outcome.code, found[1:4:2]) == (int(not expected), expected)
+
+
+def test_repair_fails_if_routes_have_gone_with_the_address(machines, tmp_path):
+    left, _ = machines
+    left.run("sh", "-ec", SECOND_LINK)
+    params = {"ip": "198.51.100.9/24", "nic": "svc0"}
+    vip(left, tmp_path, **params).run("start")
+    left.run("ip", "route", "add", "10.0.0.0/8", "via", "198.51.100.1")
+    vip(left, tmp_path, **params).run("monitor", interval=10)
+    left.run("ip", "addr", "del", params["ip"], "dev", "svc0")
+
+    outcome = vip(left, tmp_path, REPAIR, **params).run("start")
+
+    assert "routes through svc0 were removed" in outcome.reason
 
 
 def test_second_interface_on_the_network_is_no_conflict(

@@ -83,10 +83,15 @@ def _listening_as(
         if each.kind == LISTENER:
             matching = [address for address in own if address == each.name]
         else:
-            is_service = any(e.endswith(".service") for e in _cgroup(pid).parts[:3])
-            matching = [] if is_service else own
+            matching = [] if is_in_service(_cgroup(pid)) else own
         for address in matching[:1]:
             yield each, f" on port {address.split()[1]}"
+
+
+def is_in_service(cgroup: Path) -> bool:
+    """Tell whether a cgroup belongs to a system service, and not to a login."""
+    unit = next((e for e in cgroup.parts[1:] if not e.endswith(".slice")), "")
+    return unit.endswith(".service") and not unit.startswith("user@")
 
 
 def _commands(pid: int, executable: str, wanted: Collection[str]) -> list[str]:

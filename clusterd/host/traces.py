@@ -42,7 +42,7 @@ from clusterd.node.expectations import (
 _LINKED_UNITS = (".service", ".socket", ".mount")
 """The kinds of unit for which systemd keeps a link in `STARTED_UNITS`."""
 _RTM_GETROUTE, _RTMSG_SIZE = 26, 12
-_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_TABLE = 1, 4, 5, 15
+_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_PREFSRC, _RTA_TABLE = 1, 4, 5, 7, 15
 
 
 class HostTraces:
@@ -155,12 +155,14 @@ def _addresses(traces: Iterable[Trace]) -> Iterator[tuple[Trace, str]]:
 def _has_route(trace: Trace) -> bool:
     """Source: rtnetlink(7)."""
     network, _, prefix = trace.name.partition("/")
-    table, gateway, nic = trace.details
+    table, gateway, nic, source = trace.details
     wanted = {_RTA_TABLE: struct.pack("=I", int(table) & 0xFFFFFFFF)}
     if int(prefix):
         wanted[_RTA_DST] = packed(network)
     if gateway:
         wanted[_RTA_GATEWAY] = packed(gateway)
+    if source:
+        wanted[_RTA_PREFSRC] = packed(source)
     try:
         if nic:
             wanted[_RTA_OIF] = struct.pack("=I", socket.if_nametoindex(nic))

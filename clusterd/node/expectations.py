@@ -45,7 +45,7 @@ class Trace:
     | --- | --- | --- |
     | address | IP address | interface |
     | interface, mount, unit | name, mount point, full name | |
-    | route | `NETWORK/PREFIX` | table number, gateway, interface |
+    | route | `NETWORK/PREFIX` | table number, gateway, interface, source |
     | command | its words, separated by NUL | |
     | listener | `IP PORT` (TCP) | executable |
     """
@@ -61,8 +61,9 @@ class Phase(Enum):
     RUNNING = "running"
     STOPPED = "stopped"
     UNSETTLED = "unsettled"
-    """It has failed, or an operation is due or in progress."""
+    """It has failed, an operation is due or in progress, or it runs unmanaged."""
     UNMANAGED = "unmanaged"
+    """It is stopped, but an operator may start it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,6 +82,8 @@ class Expectation:
     """Events may trigger its monitor."""
     left: tuple[Trace, ...] = ()
     """The addresses that appeared during its start and outlasted its stop."""
+    disowned_at: int = 0
+    """The log index of the latest cleanup that has named both it and this node."""
 
 
 def expectations(state: Replicated, member: Member) -> Iterator[Expectation]:
@@ -88,6 +91,10 @@ def expectations(state: Replicated, member: Member) -> Iterator[Expectation]:
     configuration = state.configuration
     policies = lease_loss_policies(configuration)
     is_suspended = in_maintenance(member.name, state)
+    cleanups = (
+        e for e in state.history if (e.kind, e.node) == ("cleanup", member.name)
+    )
+    disowned_at = {each.resource: each.index for each in cleanups}
     for history in state.status.histories_on(member.name):
         name, started = history_name(history.instance), history.started
         top, primitive = configuration.top_of(name), configuration.primitive(name)
@@ -102,13 +109,14 @@ def expectations(state: Replicated, member: Member) -> Iterator[Expectation]:
         yield Expectation(
             resource=name,
             instance=history.instance,
-            phase=Phase.UNMANAGED if is_free else _phase(history, member),
+            phase=_phase(history, member, is_free=is_free),
             traces=tuple(named_traces(agent, params)),
             definition=f"{agent} {sorted(configured.items())}",
             last_operation=history.last.operation_id if history.last else "",
             is_exclusive=policies.get(name) is not None,
             is_watched=started is None or started.watch,
             left=tuple(_left_addresses(history)),
+            disowned_at=disowned_at.get(name, 0),
         )
 
 
@@ -140,22 +148,23 @@ def _route(params: Mapping[str, str]) -> Trace:
     if destination == "default":
         is_ipv6 = ":" in gateway or params.get("family") == "ip6"
         destination = "::/0" if is_ipv6 else "0.0.0.0/0"
-    table = params.get("table", "main")
+    table, source = params.get("table", "main"), params.get("source", "")
     details = (
         _MAIN_TABLE if table in ("", "main") else str(int(table)),
         gateway and str(ip_address(gateway)),
         params.get("device", ""),
+        source and str(ip_address(source)),
     )
     return Trace(ROUTE, str(ip_network(destination, strict=False)), details)
 
 
-def _phase(history: NodeHistory, member: Member) -> Phase:
+def _phase(history: NodeHistory, member: Member, *, is_free: bool) -> Phase:
     if history.pending or history.last is None:
         return Phase.UNSETTLED
     if not may_be_active(history):
-        return Phase.STOPPED
+        return Phase.UNMANAGED if is_free else Phase.STOPPED
     is_running = presence(history, member) is Presence.ACTIVE
-    return Phase.RUNNING if is_running else Phase.UNSETTLED
+    return Phase.RUNNING if is_running and not is_free else Phase.UNSETTLED
 
 
 def _left_addresses(history: NodeHistory) -> Iterator[Trace]:

@@ -68,6 +68,7 @@ class Learned:
     traces: tuple[Trace, ...] = ()
     left: tuple[Trace, ...] = ()
     """Addresses that may be the resource's; each is kept until it is gone."""
+    disowned_at: int = 0
 
 
 @dataclass(slots=True)
@@ -120,6 +121,8 @@ class HostComparison:
         known = self.learned.get(expected.resource)
         if known is None or known.definition != definition:
             known = Learned(definition)
+        if expected.disowned_at > known.disowned_at:
+            known = replace(known, left=(), disowned_at=expected.disowned_at)
         is_new = known.operation != expected.last_operation
         if expected.phase is Phase.STOPPED and is_new:
             left = tuple(sorted({*known.left, *expected.left}))
@@ -127,7 +130,8 @@ class HostComparison:
         if expected.phase is not Phase.RUNNING:
             return known
         if is_new:
-            known = Learned(definition, expected.last_operation, now + LEARN_FOR)
+            operation, until = expected.last_operation, now + LEARN_FOR
+            known = Learned(definition, operation, until, (), (), known.disowned_at)
         if now < known.until:
             traces = {*known.traces, *self._host.set_up_by(expected)}
             known = replace(known, traces=tuple(sorted(traces)))
@@ -202,13 +206,12 @@ class HostComparison:
                 yield _unexpected(each, present, left, found)
 
     def _must_be_absent(self, expected: Expectation) -> bool:
-        """Tell whether it is stopped; a probe in progress does not end a finding."""
-        is_probed = (
-            expected.phase is Phase.UNSETTLED
-            and not expected.last_operation
-            and expected.resource in self._unexpected
+        """Tell whether it is stopped; no probe or maintenance ends a finding."""
+        is_probed = expected.phase is Phase.UNSETTLED and not expected.last_operation
+        is_kept = is_probed or expected.phase is Phase.UNMANAGED
+        return expected.phase is Phase.STOPPED or (
+            is_kept and expected.resource in self._unexpected
         )
-        return expected.phase is Phase.STOPPED or is_probed
 
     def _traces(self, expected: Expectation) -> tuple[Trace, ...]:
         return (*expected.traces, *self.learned[expected.resource].traces)
@@ -238,7 +241,8 @@ def _unexpected(
             name,
             f"the stop of {name} has left an address",
             f"{details} appeared during its start, and may now be on two nodes",
-            "remove the address there; if it is not the resource's, add it again",
+            f"remove it there; if it is the host's own: clusterctl cleanup {name}"
+            " --node NODE",
         )
     return Finding(
         "host-unexpected",

@@ -4,10 +4,11 @@ import contextlib
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
-from clusterd.host.foreign_processes import find_foreign, listeners_of
+from clusterd.host.foreign_processes import find_foreign, is_in_service, listeners_of
 from clusterd.node.expectations import Trace
 
 pytestmark = [pytest.mark.process, pytest.mark.parallel]
@@ -54,3 +55,16 @@ def test_same_command_counts_unless_it_belongs_to_a_resource(environment, count)
     with serving("0" * (count + 2), **environment) as (_, _, command):
         assert len(found(Trace("command", "\0".join(command)))) == count
         assert found(Trace("command", "\0".join(command[:-1]))) == []
+
+
+@pytest.mark.parametrize(
+    ("cgroup", "expected"),
+    [
+        ("/system.slice/system-cache.slice/cache@7002.service", True),
+        ("/system.slice/docker.service/child", True),
+        ("/user.slice/user-0.slice/session-3.scope", False),
+        ("/user.slice/user-0.slice/user@0.service/app.slice/tmux.service", False),
+    ],
+)
+def test_instance_of_a_template_is_a_service_and_a_login_is_not(cgroup, expected):
+    assert is_in_service(Path(cgroup)) == expected

@@ -151,9 +151,11 @@ def _load(file: Path) -> Mapping[ResourceName, Learned]:
 
     try:
         return {
-            name: Learned(definition, operation, until, traces(own), traces(left))
+            name: Learned(
+                definition, operation, until, traces(own), traces(left), index
+            )
             for name, row in json.loads(file.read_bytes()).items()
-            for definition, operation, until, own, left in [row]
+            for definition, operation, until, own, left, index in [row]
         }
     except (OSError, ValueError, TypeError, AttributeError):
         return {}

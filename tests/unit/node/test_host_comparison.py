@@ -65,9 +65,10 @@ def test_trace_of_a_stopped_resource_is_reported_once_it_has_lasted():
     assert host.once(stopped).findings == []
 
 
-def test_probe_of_a_cleanup_does_not_end_a_finding():
+@pytest.mark.parametrize("phase", [Phase.UNSETTLED, Phase.UNMANAGED])
+def test_probe_of_a_cleanup_or_maintenance_does_not_end_a_finding(phase):
     host = FakeHost(ADDRESS)
-    probed = expect(Phase.UNSETTLED, ADDRESS, last_operation="")
+    probed = expect(phase, ADDRESS, last_operation="")
 
     assert host.findings(probed) == []
     found = host.findings(expect(Phase.STOPPED, ADDRESS))
@@ -75,7 +76,9 @@ def test_probe_of_a_cleanup_does_not_end_a_finding():
     assert len(host.once(probed).findings) == len(found) == 1
 
 
-@pytest.mark.parametrize("phase", set(Phase) - {Phase.STOPPED}, ids=str)
+@pytest.mark.parametrize(
+    "phase", [Phase.RUNNING, Phase.UNSETTLED, Phase.UNMANAGED], ids=str
+)
 def test_trace_that_another_resource_may_have_is_no_finding(phase):
     host = FakeHost(ADDRESS)
 
@@ -132,6 +135,15 @@ def test_address_left_by_a_stop_outlasts_a_cleanup_until_it_is_gone():
     assert host.findings(cleaned) == []
 
 
+def test_cleanup_that_names_resource_and_node_disowns_a_left_address():
+    host = FakeHost(ADDRESS)
+    host.once(expect(Phase.STOPPED, left=(ADDRESS,)))
+
+    cleaned = expect(Phase.STOPPED, last_operation="probe", disowned_at=9)
+
+    assert host.findings(cleaned) == []
+
+
 @pytest.mark.parametrize(
     ("agent", "params", "trace"),
     [
@@ -147,7 +159,7 @@ def test_address_left_by_a_stop_outlasts_a_cleanup_until_it_is_gone():
         (
             "heartbeat:Route",
             {"destination": "default", "gateway": "192.0.2.1", "table": "7"},
-            ("route", "0.0.0.0/0", ("7", "192.0.2.1", "")),
+            ("route", "0.0.0.0/0", ("7", "192.0.2.1", "", "")),
         ),
         ("heartbeat:Route", {"destination": "10.0.0.0/8", "table": "blue"}, None),
     ],
@@ -169,7 +181,7 @@ def test_phases_follow_the_log_and_maintenance_suspends_them():
 
     assert phases() == ["running", "stopped", "stopped"]
     world.request(N1, SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
-    assert phases() == ["unmanaged"] * 3
+    assert phases() == ["unmanaged", "unmanaged", "unsettled"]
 
 
 def test_finding_is_in_the_status_of_other_nodes_and_outlasts_a_cleanup():

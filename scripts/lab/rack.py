@@ -163,6 +163,8 @@ class Rack:
             disks.mkdir()
             script = (
                 'mount -t tmpfs disks "$0" && ip link add br0 type bridge && '
+                # Otherwise it has the address of a port, and changes with a reboot.
+                "ip link set br0 address 02:00:00:00:ff:ff && "
                 "ip link set br0 up && echo ready && read _"
             )
             self._switch = cleanup.enter_context(

@@ -46,6 +46,7 @@ NETWORK_MANAGERS = {
         """
         printf '[Match]\\nName=eth0\\n[Network]\\nAddress={address}/24\\n' \
             >/etc/systemd/network/lab.network
+        ip address flush dev eth0 to {address} # networkd 252 may fail to adopt it.
         systemctl restart systemd-networkd
         /lib/systemd/systemd-networkd-wait-online --interface=eth0 --timeout=30
         """,

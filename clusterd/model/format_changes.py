@@ -144,3 +144,6 @@ UNIT_RELOAD_FORMAT = 5
 
 FINDING_HISTORY_FORMAT = 5
 """The history has each new finding about a host. Before, it has their attribute."""
+
+PROBLEM_ALERTS_FORMAT = 5
+"""Every full member can send the alerts of problems. Before, an old daemon cannot."""

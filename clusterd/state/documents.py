@@ -328,12 +328,14 @@ class WaitDocument(TypedDict):
 
     `kind` is `planner`, `runner`, `guard`, `lease`, `confirmation`, `fencing`, `proxy`,
     `probe`, `operation`, `plan` or `planned`; more may be added. A wait of kind
-    `planned` is for a resource or pool that planned work brings up, and has no node.
+    `planned` is for a resource or pool that planned work brings up. It has `what`, as a
+    problem does, and no node.
     """
 
     kind: str
     node: str
     text: str
+    what: NotRequired[str]
 
 
 class FailureDocument(TypedDict):

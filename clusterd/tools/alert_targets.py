@@ -106,7 +106,7 @@ def _mail_text(alert: AlertDocument) -> str:
         lines += [f"{when} {each['node']}".rstrip(), each["text"]]
         if each["cause"] not in each["text"]:
             lines.append(f"cause: {each['cause']}")
-        if "problem" in each and each["problem"]["next"]:
+        if each["kind"] == PROBLEM and each["problem"]["next"]:
             lines.append(f"next: {each['problem']['next']}")
         lines.append("")
     if unlisted := alert.get("count", 1) - len(alerts):

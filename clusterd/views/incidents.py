@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from clusterd.model.names import InstanceName, history_name
+from clusterd.model.reason import is_check_failure
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.views.alerts.messages import is_position_entry
 from clusterd.views.legacy_text import entry_operation, entry_subjects
@@ -24,6 +25,7 @@ _CONSEQUENCES = frozenset(
         *("coordinator", "writer", "proxy-outdated", "proxy-updated"),
     }
 )
+_WITHOUT_CONSEQUENCES = frozenset({"observed", "repaired"})
 _SUCCESS_KINDS = frozenset({"started", "stopped", "promoted", "demoted", "reloaded"})
 _RELEASE_KINDS = frozenset({"node-released", "node-cleared"})
 
@@ -63,7 +65,8 @@ def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
             incident = _Incident()
             found.append(incident)
         incident.add(entry)
-        latest = incident
+        if entry["kind"] not in _WITHOUT_CONSEQUENCES:
+            latest = incident
     return [_document(each) for each in _merge_retries(found)]
 
 
@@ -113,7 +116,11 @@ def _find_incident(
         or entry["at_wall"] - entry["duration"] - latest.ends > INCIDENT_GAP
     ):
         return None
-    if entry["kind"] in ("joined", "self-reset"):
+    if entry["kind"] in ("joined", "self-reset", *_WITHOUT_CONSEQUENCES):
+        return None
+    if entry["kind"] == "decided" and is_check_failure(
+        entry["text"].partition(": ")[2]
+    ):
         return None
     if entry["kind"] == "node-online":
         return _arrival_incident(entry, found, latest)

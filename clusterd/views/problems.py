@@ -147,6 +147,8 @@ def problems(
             {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}
             for e in found
         ]
+        for entry in found if not work.is_restarting else ():
+            entry.pop("planned", None)  # Nothing progresses without quorum.
     own = [*_quorum_problems(state, local), *survivor_problems(state, local)]
     found = [
         *(marked(each, is_planned=work.interrupts_contact(each)) for each in own),

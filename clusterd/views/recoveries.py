@@ -72,7 +72,10 @@ class Recoveries:
 
     def _read(self, entry: HistoryEntry) -> None:
         kind = entry.kind
-        if kind in _REQUESTS or (kind == "attribute" and not entry.resource):
+        if kind == "attribute" and not entry.resource:
+            # Scripts set these all the time, so only the decisions that follow count.
+            self._is_all_affected, self._affected = False, set()
+        elif kind in _REQUESTS:
             self._is_all_affected, self._affected = False, set()
             self.requested_wall = entry.at_wall
             self._note_progress(entry)

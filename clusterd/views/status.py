@@ -154,7 +154,8 @@ def _is_step(found: ProblemDocument) -> bool:
 
 
 def _step_wait(found: ProblemDocument) -> WaitDocument:
-    return {"kind": "planned", "node": "", "text": f"planned work: {found['text']}"}
+    text = f"planned work: {found['text']}"
+    return {"kind": "planned", "node": "", "text": text, "what": found["what"]}
 
 
 def _rank(found: ProblemDocument) -> tuple[bool, bool]:

@@ -142,6 +142,9 @@ class _Sender:
         cpu = thread_time()
         status = await read_status(self._backend, state)
         own, replicated = status["problems"], []
+        self._alerts.awaited = {
+            e["what"] for e in status.get("waits", ()) if "what" in e
+        }
         if own:
             neutral = _neutral(state, local)
             replicated = status_document(state, neutral, wall_time())["problems"]

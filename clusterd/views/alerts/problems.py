@@ -122,6 +122,8 @@ class ProblemAlerts:
         """The problems that the replicated state alone does not show."""
         self._undecided: set[str] = set()
         """The problems that may neither begin nor end now."""
+        self.awaited: Collection[str] = ()
+        """The subjects that planned work may bring up; their problems do not end."""
         self._observed: Problems = {}
         """The local problems to publish."""
         self._state: Replicated | None = None
@@ -214,6 +216,11 @@ class ProblemAlerts:
             else:
                 groups.setdefault(_key(each), []).append(each)
         seen = {key: _combined(group, self._node) for key, group in groups.items()}
+        self._undecided |= {
+            key
+            for key, each in self._held.items()
+            if key not in seen and each["document"]["what"] in self.awaited
+        }
         changing, self._changing = self._changing, {}
         for key in {**self._held, **seen}:
             old, new = self._held.get(key), seen.get(key)
@@ -382,7 +389,7 @@ def _alert(
         cause = "; ".join(e["text"] for e in others if e["what"] == what)
         text = f"resolved: {document['text']}{cause and f'; remaining: {cause}'}"
     named = what.removeprefix("node ") if what.startswith("node ") else ""
-    nodes = document.get("nodes", [])
+    nodes = document.get("nodes") or document.get("hosts", [])
     is_resource = state.configuration.top_of(ResourceName(what)) is not None
     return {
         "cluster": state.cluster,
@@ -415,7 +422,10 @@ def _combined(group: list[ProblemDocument], node: str) -> Problem:
     document["cause"] = "; ".join(causes[:_TEXTS_SHOWN])
     if nodes := distinct(name for each in group for name in each.get("nodes", ())):
         document["nodes"] = nodes
-    names = (*nodes, *(name for each in group for name in each.get("resources", ())))
+    if hosts := distinct(name for each in group for name in each.get("hosts", ())):
+        document["hosts"] = hosts
+    resources = (name for each in group for name in each.get("resources", ()))
+    names = (*nodes, *hosts, *resources)
     extent = {*(f"={name}" for name in names), *map(str, range(len(texts)))}
     extent |= {document["severity"]} & {"error"}
     return {"document": document, "node": node, "extent": sorted(extent)}
@@ -461,7 +471,8 @@ def _valid(problems: object) -> Problems:
     for key, each in problems.items() if isinstance(problems, dict) else ():
         match each:
             case {"document": dict(document), "node": str(), "extent": list(extent)}:
-                lists = [extent, *(document.get(e, []) for e in ("nodes", "resources"))]
+                keys = ("nodes", "hosts", "resources")
+                lists = [extent, *(document.get(each, []) for each in keys)]
                 fields = ("kind", "severity", "what", "text", "cause", "next")
                 lists.append([document.get(name) for name in fields])
                 if all(

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from clusterd.model.agent import ALERT
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import PROBLEM_ALERTS_FORMAT
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import ancestry, possible_params
 from clusterd.model.membership import MemberState
@@ -55,15 +56,15 @@ def may_send(state: Replicated, alert: Primitive, node: NodeName) -> bool:
 def sender(state: Replicated, alert: Primitive) -> NodeName | None:
     """Return the node that sends problems for the nodes that have quorum.
 
-    That is the node of the resource, or else the first that may send.
+    That is the node of the resource, or else the first that may send. During an
+    upgrade, members that are known to be new come first. The others may be new too: the
+    log has the version with which a session began, and a reload keeps the session.
     """
-    able = [
-        each.name
-        for each in state.full_members
-        if each.state is MemberState.ONLINE
-        and each.version not in _SILENT_VERSIONS
-        and may_send(state, alert, each.name)
-    ]
+    online = [e for e in state.full_members if e.state is MemberState.ONLINE]
+    allowed = [each for each in online if may_send(state, alert, each.name)]
+    is_upgraded = state.format >= PROBLEM_ALERTS_FORMAT
+    able = [e.name for e in allowed if is_upgraded or e.version not in _SILENT_VERSIONS]
+    able = able or [each.name for each in allowed]
     running = (node for node in able if is_active(state.status.of(node, alert.name)))
     return next(running, next(iter(able), None))
 

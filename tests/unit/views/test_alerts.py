@@ -255,7 +255,41 @@ def test_sender_may_be_in_standby_but_not_of_an_old_version() -> None:
 
     assert sender(state, alert) == "n1"
     old = state.with_member(replace(state.members[0], version="0.4.0"))
-    assert sender(old, alert) == "n2"
+    assert sender(replace(old, format=4), alert) == "n2"
+
+
+@pytest.mark.parametrize("log_format", [4, 5])
+def test_members_that_were_reloaded_from_an_old_version_send(log_format) -> None:
+    state = Cluster().backend.replicated
+    members = tuple(replace(each, version="0.4.0") for each in state.members)
+    (alert,) = configured_alerts(state.configuration)
+
+    assert sender(replace(state, members=members, format=log_format), alert) == "n2"
+
+
+def test_problem_does_not_end_while_planned_work_may_bring_its_subject_up() -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem()]
+    cluster.run()
+
+    cluster.shared = []
+    for each in cluster.nodes.values():
+        each.awaited = {"vip"}
+    during = cluster.run()
+    for each in cluster.nodes.values():
+        each.awaited = ()
+
+    assert (during, cluster.run()) == ([], ["n2 resolved vip"])
+
+
+def test_problem_of_a_resource_is_sent_again_for_another_host() -> None:
+    cluster = Cluster()
+
+    for hosts in (["n1"], ["n1", "n3"]):
+        cluster.shared = [_problem(hosts=hosts)]
+        assert cluster.run() == ["n2 problem vip"]
+
+    assert cluster.messages[0]["node"] == "n1"
 
 
 def test_storm_of_problems_takes_few_messages_and_an_outage_loses_none() -> None:

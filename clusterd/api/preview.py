@@ -72,7 +72,8 @@ def _score_obstacle(score: NodeScore) -> str:
     ban = next((each for each in score.parts if each.score <= -INFINITY), None)
     if ban is None:
         return format_score(score)
-    return f"{score.node}: {ban.what} {ban.source}".rstrip()
+    source = f" ({ban.source})" if ban.source else ""
+    return f"{score.node}: {ban.what}{source}"
 
 
 def state_after_move(

@@ -97,7 +97,7 @@ def test_move_to_an_ineligible_node_is_refused_with_the_cause(
     ban = f"  location:\n    - {{resource: {banned}, node: n2, score: -INFINITY}}\n"
     state, move = _moving(f"nodes: {{n2: {{}}}}\n{CONFIGURATION}{ban}")
 
-    with pytest.raises(RequestRefusedError, match=f"on n2 now. n2 total .*{cause}"):
+    with pytest.raises(RequestRefusedError, match=f"on n2 now. n2: {cause}"):
         move_destination(move, _plan(state), state)
 
 

@@ -11,6 +11,7 @@ import atexit
 import errno
 import ipaddress
 import socket
+import sys
 from pathlib import Path
 
 _ADDRESSES = ipaddress.ip_network("127.76.0.0/16").hosts()
@@ -19,8 +20,17 @@ _FIRST_PORT = 20000
 
 
 def reserve_address() -> str:
-    """Return a loopback address on which no other test listens."""
-    return next(str(address) for address in _ADDRESSES if _reserve(str(address)))
+    """Return a loopback address on which no other test listens.
+
+    A server may have outlived an interrupted run, and with it the reservation.
+    """
+    sockets = Path("/proc/net/tcp").read_text()
+    free = (e for e in _ADDRESSES if f": {_as_in_proc(e)}:" not in sockets)
+    return next(str(address) for address in free if _reserve(str(address)))
+
+
+def _as_in_proc(address: ipaddress.IPv4Address) -> str:
+    return f"{int.from_bytes(address.packed, sys.byteorder):08X}"
 
 
 def reserve_port() -> int:

@@ -175,7 +175,9 @@ def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
             f"failover vip {holder} {idle}", "problem resource-degraded database"
         )
         broken[idle].touch()
-        reader.expect("problem resource-not-running vip")
+        reader.expect(
+            "problem resource-not-running vip", "problem resource-degraded database"
+        )
 
         history = n1.must("history").stdout
         assert "alerts-" not in history

@@ -257,8 +257,8 @@ class Administrator:
     def _holder(self, target: str) -> str:
         if target == "depot":
             return next(iter(self._parts()))
-        expected = checks.expectations(self._site.committed())
-        return min(checks.location(expected, self._site.observer.view(), target))
+        address = self._site.committed()["config"]["load-balancers"][target]["address"]
+        return min(checks.hosts_with(self._site.observer.view(), f"address {address}"))
 
     def _server(self, node: str = "") -> str:
         return self._shell(node or self._holder("depot"), f"{_PIDS} || true")

@@ -289,6 +289,7 @@ class ProblemDocument(TypedDict):
     is present if the entry stands for the same problem of several. `last_known` is
     present if the responding node cannot tell whether the problem still exists.
     `planned` is present while planned work explains it; alerts skip such an entry.
+    `requested` is present if an operator's request has caused it; alerts then wait.
     `hosts` is present if `what` is a resource that has the problem on those nodes.
     """
 
@@ -304,6 +305,7 @@ class ProblemDocument(TypedDict):
     resources: NotRequired[list[str]]
     last_known: NotRequired[bool]
     planned: NotRequired[bool]
+    requested: NotRequired[bool]
 
 
 class OperationDocument(TypedDict):

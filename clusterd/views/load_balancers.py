@@ -3,17 +3,19 @@
 Also describes resource operations that are waiting for a load balancer to drain.
 """
 
-from collections.abc import Collection, Container, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.load_balancer import LoadBalancer, Pool
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
 from clusterd.model.proxy import ServerMode
+from clusterd.model.resource import names_within
 from clusterd.model.status import Operation
 from clusterd.state.documents import (
     HoldDocument,
     ProblemDocument,
+    ResourceDocument,
 )
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers.followed import (
@@ -79,7 +81,9 @@ def _outdated(known: BalancerState, node: NodeName, report: ProxyReport) -> str:
     )
 
 
-def balancer_problems(state: Replicated, work: PlannedWork) -> list[ProblemDocument]:
+def balancer_problems(
+    state: Replicated, resources: Sequence[ResourceDocument], work: PlannedWork
+) -> list[ProblemDocument]:
     """Return the problems of the proxies, pools and members."""
     found = proxy_errors(state)
     for balancer, known in _balancers(state):
@@ -94,6 +98,8 @@ def balancer_problems(state: Replicated, work: PlannedWork) -> list[ProblemDocum
             failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
                 entry = _unserved(balancer, pool, _why_unserved(state, known, pool))
+                if _is_emptied_on_purpose(state, known, pool, resources):
+                    entry["requested"] = True
             elif failure is not None and failure.is_total:
                 entry = _unserved(balancer, pool, _describe(failure))
             elif failure is not None:
@@ -140,12 +146,12 @@ def _is_coming_up(
 
 
 def has_pool_outage(
-    state: Replicated, stopped: Container[str], work: PlannedWork
+    state: Replicated, resources: Sequence[ResourceDocument], work: PlannedWork
 ) -> bool:
     """Tell whether a running load balancer has no server for a pool that it uses.
 
     An outage that an operator caused does not count: by a drain, or by disabling the
-    pool's resources, which are then in `stopped`. Nor does one of planned work.
+    pool's resources. Nor does one of planned work.
     """
     for balancer, known in _balancers(state):
         if not proxy_nodes(state, balancer, known):
@@ -159,15 +165,23 @@ def has_pool_outage(
                 continue
             if _is_coming_up(state, known, pool, failing, failure, work=work):
                 continue
-            if is_total:
-                return True
-            servers = iter_servers(state, known, pool, as_writers=True)
-            is_wanted = any(
-                e.weight and e.resource not in stopped for e in pool.members
-            )
-            if is_wanted and not any(each.is_held for each in servers):
+            if is_total or not _is_emptied_on_purpose(state, known, pool, resources):
                 return True
     return False
+
+
+def _is_emptied_on_purpose(
+    state: Replicated,
+    known: BalancerState,
+    pool: Pool,
+    resources: Sequence[ResourceDocument],
+) -> bool:
+    """Tell whether a pool without a usable server was drained or disabled."""
+    tops = zip(state.configuration.resources, resources, strict=True)
+    stopped = {n for top, e in tops if not e["expected"] for n in names_within(top)}
+    is_wanted = any(e.weight and e.resource not in stopped for e in pool.members)
+    servers = iter_servers(state, known, pool, as_writers=True)
+    return not is_wanted or any(each.is_held for each in servers)
 
 
 def _used_pools(balancer: LoadBalancer) -> list[Pool]:

@@ -140,7 +140,7 @@ def problems(
     found += watchdog_problems(state, protection)
     found += self_reset_problems(state, protection)
     found += fencing_problems(state)
-    found += [*balancer_problems(state, work), *disk_problems(state)]
+    found += [*balancer_problems(state, resources, work), *disk_problems(state)]
     found += finding_problems(state, local)
     if local.is_last_known:  # The suggested commands need quorum.
         found = [

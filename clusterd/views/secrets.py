@@ -104,4 +104,5 @@ def unloaded_problems(state: Replicated) -> Iterator[ProblemDocument]:
             f"clusterctl resource restart {resource}; if it reads the value at each"
             f" agent call: clusterctl cleanup {resource}"
         )
-        yield problem("secret-not-loaded", "warning", resource, text, cause, hint)
+        entry = problem("secret-not-loaded", "warning", resource, text, cause, hint)
+        yield {**entry, "requested": True}

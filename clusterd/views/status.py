@@ -11,7 +11,7 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Resource, is_fence_device, names_within
+from clusterd.model.resource import Resource, is_fence_device
 from clusterd.model.status import (
     Hold,
     HoldKind,
@@ -213,9 +213,7 @@ def _health(
     steps -= {e["what"] for e in found if "planned" not in e and e["kind"] in _OUTAGES}
     if any(_is_down(r, e, state, retried) for r, e in pairs if r.name not in steps):
         return "FAILED"
-    tops = zip(state.configuration.resources, resources, strict=True)
-    stopped = {n for top, e in tops if not e["expected"] for n in names_within(top)}
-    if has_pool_outage(state, stopped, work):
+    if has_pool_outage(state, resources, work):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 

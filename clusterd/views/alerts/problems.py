@@ -39,6 +39,8 @@ from clusterd.views.alerts.senders import (
 
 HOLD = 2.0
 """Seconds for which a problem must have begun, changed or ended to count."""
+REQUESTED_HOLD = 600.0
+"""The same for the beginning of a problem that an operator's request has caused."""
 SETTLE = 5.0
 """Seconds after a start or the return of quorum in which no problem counts as ended."""
 START_GRACE = 60.0
@@ -229,7 +231,9 @@ class ProblemAlerts:
             exists, since = changing.get(key, (new is not None, now))
             since = since if exists == (new is not None) else now
             is_same = old is not None and new and old["extent"] == new["extent"]
-            if not is_same and now - since < HOLD:
+            entries = groups.get(key, ()) if old is None else ()
+            is_requested = entries and all("requested" in each for each in entries)
+            if not is_same and now - since < (REQUESTED_HOLD if is_requested else HOLD):
                 self._changing[key] = (new is not None, since)
             elif new is None:
                 del self._held[key]

@@ -141,6 +141,17 @@ def test_brief_and_planned_problems_and_brief_gaps_are_not_sent() -> None:
     assert cluster.run() == []
 
 
+def test_requested_problem_is_sent_only_if_it_lasts_or_gets_another_cause() -> None:
+    cluster = Cluster()
+    forgotten = _problem(what="db", requested=True)
+
+    cluster.shared = [forgotten, _problem(requested=True)]
+    assert cluster.run(300) == []
+    cluster.shared = [forgotten, _problem()]
+    assert cluster.run(4) == ["n2 problem vip"]
+    assert cluster.run(300) == ["n2 problem db"]
+
+
 def test_problem_is_sent_again_only_if_it_grows() -> None:
     cluster = Cluster()
     steps: list[tuple[dict[str, object], int]] = [

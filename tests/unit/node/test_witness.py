@@ -4,11 +4,10 @@ import pytest
 
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
-from clusterd.node.facts import local_view
 from clusterd.state.command import IssueToken, SetVote
 from clusterd.state.reply import Accepted
-from clusterd.views.nodes import node_problems
 from tests.unit.node.harness import N1, N2, WALL, World, one_vip
+from tests.unit.node.pairs import problems
 
 W = NodeName("w")
 TOKEN = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
@@ -105,8 +104,6 @@ def test_lost_witness_is_not_reported_as_shut_down() -> None:
     world.kill(W)
     world.run(5.0)
 
-    machine = world.machine(N1)
-    local = local_view(machine.facts(world.now), machine.state, machine.settings)
-    (found,) = node_problems(machine.state, local)
-    assert (found["kind"], found["severity"]) == ("node-down", "warning")
+    found = problems(world, N1)["node-down"]
+    assert (found["severity"], found.get("planned")) == ("warning", None)
     assert found["cause"].startswith("heartbeat timeout")

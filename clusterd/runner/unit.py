@@ -67,6 +67,8 @@ _AFTER_DAEMON = CLUSTER_UNITS | {"multi-user.target", "graphical.target"}
 """Ordering a unit both after one of these and before the daemon makes a cycle."""
 _CANCEL_MARGIN = 0.3
 """Seconds before the timeout at which a pending systemd job is cancelled."""
+_QUEUED_START_WAIT = 5.0
+"""Seconds for which a unit whose start waits for other units does not count as dead."""
 _DEFAULT_TIMEOUT = 100.0
 _RECONNECT_DELAY = 0.1
 _POLL_INTERVAL = 0.02
@@ -325,8 +327,9 @@ class _Resource:
     def _health(self) -> tuple[int, str]:
         """Return the `status` exit code, and the reason if it is not RUNNING."""
         unit, daemons = self._unit, self._family.daemons
-        is_up = unit.settled() in UP
-        states = {each: each.settled() for each in daemons}
+        until = time.monotonic() + min(_QUEUED_START_WAIT, self._bus.seconds_left() / 2)
+        is_up = self._settled(unit, until) in UP
+        states = {each: self._settled(each, until) for each in daemons}
         reason = unit.describe()
         if unit.does_nothing and daemons:  # Its own state says nothing.
             if is_up:
@@ -343,6 +346,17 @@ class _Resource:
             if state == "failed" and known and each.name in known.running:
                 return UNKNOWN, each.describe()
         return RUNNING, ""
+
+    def _settled(self, unit: Unit, until: float) -> str:
+        """Return a unit's settled state; before `until`, wait for its queued start.
+
+        systemd restarts a unit with one that it requires, and it is inactive meanwhile.
+        """
+        while (state := unit.settled()) in DOWN and time.monotonic() < until:
+            if self._lease.is_blocked or not unit.has_job:
+                return unit.settled()  # The job may just have ended.
+            time.sleep(_POLL_INTERVAL)
+        return state
 
     def _record(self, *, is_running: bool) -> None:
         facts = self._observe() if is_running else self._family.facts(self._name)

@@ -23,6 +23,10 @@ UNITS = {
     "web.service": "[Service]\nExecStart=/bin/sleep 1000\nRestart=always\n",
     "slow.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\n"
     "ExecStart=/bin/sleep 1\nExecStop=/bin/sleep 0.5\n",
+    "stack.service": "[Unit]\nRequires=engine.service\nAfter=engine.service\n"
+    "[Service]\nExecStart=/bin/sleep 1000\n",
+    "engine.service": "[Service]\nExecStart=/bin/sleep 1000\n"
+    "ExecStartPre=/bin/sh -c 'while test -e /run/held; do sleep 0.1; done'\n",
     "never.service": "[Service]\nType=notify\nExecStart=/bin/sleep 1000\n",
     "bad.service": "[Service]\nType=oneshot\nExecStart=/bin/sh -c 'exit 4'\n",
     "typo.service": "[Service]\nExecStart=/bin/sleep 1000\n"
@@ -87,6 +91,20 @@ def test_monitor_waits_for_an_activating_unit(host: SystemdHost) -> None:
 
     assert host.clusterctl("run", "systemd:slow", "monitor")[0] == 0
     host.clusterctl("run", "systemd:slow", "stop")
+
+
+def test_monitor_waits_briefly_for_the_restart_of_a_required_unit(host):
+    host.clusterctl("run", "systemd:stack", "start")
+    host.run("sh", "-c", "touch /run/held; systemctl restart --no-block engine")
+    host.wait_until("! systemctl is-active stack")
+
+    stuck, _ = host.clusterctl("run", "systemd:stack", "monitor", "--timeout", "4s")
+    host.run("systemd-run", "sh", "-c", "sleep 2; rm /run/held")
+    restarted, _ = host.clusterctl("run", "systemd:stack", "monitor")
+    host.clusterctl("run", "systemd:stack", "stop")
+    host.run("systemctl", "stop", "engine")
+
+    assert (stuck, restarted) == (2, 0)
 
 
 def test_start_timeout_cancels_the_job(host: SystemdHost) -> None:

@@ -88,7 +88,7 @@ class HostComparison:
         self.learned = dict(learned)
         self._noticed: set[tuple[str, Trace]] = set()
         self._since: dict[tuple[str, ResourceName], float] = {}
-        self._unexpected: set[ResourceName] = set()
+        self._reported: set[tuple[str, str]] = set()
 
     def compare(
         self, expected: Sequence[Expectation], now: float, *, has_lease: bool
@@ -99,7 +99,7 @@ class HostComparison:
         """
         self.learned = {each.resource: self._learn(each, now) for each in expected}
         result = Comparison()
-        running = [e for e in expected if e.phase is Phase.RUNNING and has_lease]
+        running = [e for e in expected if has_lease and self._must_be_present(e)]
         differences = [*self._missing(running, result), *self._present(expected)]
         self._since = {
             key: self._since.get(key, now)
@@ -111,9 +111,7 @@ class HostComparison:
                 result.findings.append(each)
             else:
                 result.is_pending = True
-        self._unexpected = {
-            ResourceName(e.what) for e in result.findings if e.kind == "host-unexpected"
-        }
+        self._reported = {(each.kind, each.what) for each in result.findings}
         return result
 
     def _learn(self, expected: Expectation, now: float) -> Learned:
@@ -164,7 +162,7 @@ class HostComparison:
             lost = [trace for trace in watched[each.resource] if trace in gone]
             keys = {(f"{each.resource} {each.last_operation}", e) for e in lost}
             self._noticed |= keys
-            if each.is_watched and not keys <= noticed:
+            if each.is_watched and each.phase is Phase.RUNNING and not keys <= noticed:
                 result.events.append(Noticed(instance=each.instance, what=_gone(lost)))
             if own := [trace for trace in lost if trace in added[each.resource]]:
                 yield Finding(
@@ -205,12 +203,19 @@ class HostComparison:
             if present := [e for e in searched[each.resource] if e in found]:
                 yield _unexpected(each, present, left, found)
 
+    def _must_be_present(self, expected: Expectation) -> bool:
+        """Tell whether it runs; no probe or maintenance ends a finding."""
+        return expected.phase is Phase.RUNNING or (
+            expected.phase is Phase.UNSETTLED
+            and ("host-missing", expected.resource) in self._reported
+        )
+
     def _must_be_absent(self, expected: Expectation) -> bool:
         """Tell whether it is stopped; no probe or maintenance ends a finding."""
         is_probed = expected.phase is Phase.UNSETTLED and not expected.last_operation
         is_kept = is_probed or expected.phase is Phase.UNMANAGED
         return expected.phase is Phase.STOPPED or (
-            is_kept and expected.resource in self._unexpected
+            is_kept and ("host-unexpected", expected.resource) in self._reported
         )
 
     def _traces(self, expected: Expectation) -> tuple[Trace, ...]:

@@ -113,6 +113,24 @@ def test_address_that_a_unit_added_must_stay_while_it_runs():
     assert host.findings(running) == [("host-missing", "web", False)]
 
 
+@pytest.mark.parametrize("operation", ["running", ""], ids=["maintenance", "cleanup"])
+def test_missing_address_is_reported_until_it_is_back_or_not_needed(operation):
+    host, running = FakeHost(UNIT), expect(Phase.RUNNING, UNIT)
+    host.set_up = (ADDRESS,)
+    unsettled = expect(Phase.UNSETTLED, UNIT, last_operation=operation)
+    found = host.findings(running)
+
+    assert host.once(unsettled).events == []
+    assert host.findings(unsettled) == found != []
+    host.present.add(ADDRESS)
+    assert host.findings(unsettled) == []
+    host.present.remove(ADDRESS)
+    assert host.findings(unsettled) == []
+    assert host.findings(running) == found
+    host.present.clear()
+    assert host.findings(expect(Phase.STOPPED, UNIT)) == []
+
+
 def test_learned_listener_is_searched_for_until_the_definition_changes():
     host, stopped = FakeHost(UNIT, LISTENER), expect(Phase.STOPPED, UNIT)
     host.set_up = (LISTENER,)

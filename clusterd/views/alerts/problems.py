@@ -22,6 +22,7 @@ from clusterd.state.attributes import attributes_of
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_maintenance, is_managed
 from clusterd.views.alerts.messages import (
     PROBLEM,
     RESOLVED,
@@ -392,6 +393,8 @@ def _alert(
         others = (e["document"] for e in current.values())
         cause = "; ".join(e["text"] for e in others if e["what"] == what)
         text = f"resolved: {document['text']}{cause and f'; remaining: {cause}'}"
+        if _is_unmanaged(document, state):
+            text += f" ({what} is in maintenance or unmanaged, which can hide a fault)"
     named = what.removeprefix("node ") if what.startswith("node ") else ""
     nodes = document.get("nodes") or document.get("hosts", [])
     is_resource = state.configuration.top_of(ResourceName(what)) is not None
@@ -411,6 +414,16 @@ def _alert(
         "subjects": [],
         "problem": document,
     }
+
+
+def _is_unmanaged(problem: ProblemDocument, state: Replicated) -> bool:
+    """Tell whether the problem's resource is unmanaged on a node that had it."""
+    name = ResourceName(problem["what"])
+    top = state.configuration.top_of(name)
+    return top is not None and any(
+        in_maintenance(NodeName(each), state) or not is_managed(top, name, state)
+        for each in problem.get("hosts", ())
+    )
 
 
 def _key(problem: ProblemDocument) -> str:

@@ -115,6 +115,19 @@ class Cluster:
         return sent
 
 
+@pytest.mark.parametrize(("node", "is_hidden"), [("n1", True), ("n3", False)])
+def test_end_of_a_problem_names_the_maintenance(node: str, *, is_hidden: bool) -> None:
+    cluster = Cluster()
+    cluster.shared = [_problem("resource-degraded", "pager", hosts=["n1"])]
+    cluster.run()
+
+    _hold(cluster.backend, HoldKind.MAINTENANCE, node)
+    cluster.shared = []
+
+    assert cluster.run() == ["n2 resolved pager"]
+    assert ("in maintenance" in cluster.messages[-1]["text"]) == is_hidden
+
+
 def test_new_kind_is_sent_once_at_each_end_without_writes_between() -> None:
     cluster = Cluster()
     history = cluster.backend.replicated.history

@@ -245,9 +245,9 @@ class _UnitReader:
             return
         if unit.is_master or not unit.preempts:
             text = "`preempt_delay` has no effect with `state MASTER` or `nopreempt`"
-            report.left_behind(delay.place, text)
+            report.omitted(delay.place, text)
         else:
-            report.review(
+            report.left_behind(
                 delay.place,
                 f"`preempt_delay`: a better node takes `{unit.name}` as soon as its"
                 f" checks pass, not after {seconds:g} s; a higher `rise` in a check"

@@ -169,11 +169,11 @@ class PoolReader:
             self._check_targets[server] = self._target(checker, server)
             if checker.keyword not in ("TCP_CHECK", *_HTTP):
                 checker.dismiss()
-                self._report.review(
+                self._report.left_behind(
                     checker.place, f"`{checker.keyword}` becomes a TCP connect"
                 )
         if not is_common:
-            self._report.review(
+            self._report.left_behind(
                 self._block.place,
                 "the real servers have different checks, but a pool has one: all get"
                 " a TCP connect",

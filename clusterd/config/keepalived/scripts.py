@@ -24,6 +24,10 @@ _CALLED = re.compile(
     r"(?:^|[;&|(]|\b(?:then|else|do|source|exec|sudo|nohup|\w*sh|python[\d.]*|perl)\s|\.\s)"
     r"""\s*["']?(?=(/[\w./+-]+))"""
 )
+_CALLED_BESIDE = re.compile(
+    r"""(?:[)`}]|\$\w+|(?<![\w./])\.)"?/([\w/+-]+(?:\.(?:\w*sh|py|pl))?)(?![\w./+-])"""
+)
+"""A path below a computed directory, which is usually that of the calling script."""
 _MESSAGE = re.compile(r"""\b(echo|printf|logger)\b(?:"[^"]*"|'[^']*'|[^;&|])*""")
 _COMMENT = re.compile(r"(^|\s)#.*")
 _ASSIGNMENT = re.compile(r"\s*(?:export |local )?(\w+) ?=(.*)")
@@ -32,6 +36,7 @@ _CONTROLS = re.compile(
     r"\b(?:stop|start|restart)(?![\w./-])|--now\b"
     r"|\b(?:p?kill|killall)\b(?!\s+-(?:0|s\s*0|(?:SIG)?(?:HUP|USR\d))\b)"
 )
+_QUERIES = re.compile(r"\b(?:is-active|status|pidof|pgrep|ps)\s|\sstatus\b|\s-0\s")
 
 
 class ScriptReader:
@@ -51,15 +56,21 @@ class ScriptReader:
 
     def controls_keepalived(self, statement: Statement) -> bool:
         """Tell whether the command of a statement stops or starts keepalived."""
-        return any(self._controlling_lines(statement))
+        return any(self._lines_with(_CONTROLS, statement))
 
     def _report_on(self, statement: Statement) -> None:
         keyword, report = statement.keyword, self._report
-        if places := [f"{e.file}:{e.line}" for e in self._controlling_lines(statement)]:
+        if places := self._places_with(_CONTROLS, statement):
             report.refused(
                 statement.place,
-                f"`{keyword}` stops or starts keepalived in {', '.join(places)}, which"
+                f"`{keyword}` stops or starts keepalived in {places}, which"
                 f" no longer moves the address; {_remedy(keyword)}",
+            )
+        elif keyword == "script" and (places := self._places_with(_QUERIES, statement)):
+            report.refused(
+                statement.place,
+                f"`script` tests whether keepalived runs in {places}, so it would fail"
+                " on every node; remove that test",
             )
         program = _program(statement.name)
         if not program.startswith("/"):
@@ -79,8 +90,15 @@ class ScriptReader:
                 " valid `#!` line; correct that on every node",
             )
 
-    def _controlling_lines(self, statement: Statement) -> Iterator[Place]:
-        if any(_controlling_numbers(statement.name)):
+    def _places_with(self, verbs: re.Pattern[str], statement: Statement) -> str:
+        return ", ".join(
+            f"{e.file}:{e.line}" for e in self._lines_with(verbs, statement)
+        )
+
+    def _lines_with(
+        self, verbs: re.Pattern[str], statement: Statement
+    ) -> Iterator[Place]:
+        if any(_numbers_with(verbs, statement.name)):
             yield statement.place
         paths = list(dict.fromkeys(_CALLED.findall(statement.name)))
         for path in paths:  # It grows by the scripts that these call.
@@ -90,8 +108,11 @@ class ScriptReader:
             if found is None or b"\0" in found[1][:1000]:
                 continue
             text = found[1].decode(errors="replace")
-            yield from (Place(found[0], each) for each in _controlling_numbers(text))
-            called = (e for line in _code_lines(text) for e in _CALLED.findall(line))
+            yield from (Place(found[0], each) for each in _numbers_with(verbs, text))
+            directory, called = path.rpartition("/")[0], []
+            for line in _code_lines(text):
+                called += _CALLED.findall(line)
+                called += [f"{directory}/{e}" for e in _CALLED_BESIDE.findall(line)]
             new = [each for each in dict.fromkeys(called) if each not in paths]
             paths += new[: max(0, FILES_MAX - len(paths))]
 
@@ -118,13 +139,13 @@ def _code_lines(text: str) -> list[str]:
     return [_MESSAGE.sub("", _COMMENT.sub("", each)) for each in text.split("\n")]
 
 
-def _controlling_numbers(text: str) -> Iterator[int]:
-    """Yield the lines on which one command names keepalived and a way to control it."""
+def _numbers_with(verbs: re.Pattern[str], text: str) -> Iterator[int]:
+    """Yield the lines on which one command names keepalived and one of the verbs."""
     names = [_KEEPALIVED]
     for number, line in enumerate(_code_lines(text), start=1):
         subject = re.compile("|".join(names))
         commands = re.split(r";|&&|\|\|", line)
-        if any(subject.search(e) and _CONTROLS.search(e) for e in commands):
+        if any(subject.search(e) and verbs.search(e) for e in commands):
             yield number
         elif (found := _ASSIGNMENT.match(line)) and subject.search(found[2]):
             names = [*names[:FILES_MAX], rf"\$\{{?{found[1]}\b"]

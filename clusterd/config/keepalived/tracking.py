@@ -129,7 +129,7 @@ class TrackReader:
     ) -> Track:
         if weight == 0:
             return Track(check, is_reverse, 0)
-        self._report.review(
+        self._report.left_behind(
             place,
             f"keepalived multiplies the number in `{check.name}` by the weight; now"
             " every number but 0 counts as 1",

@@ -49,11 +49,9 @@ def test_check_that_stops_keepalived_is_refused_with_its_line(line):
         'echo "will not stop keepalived" >>/var/log/keepalived.log',
         "logger -t keepalived restart nginx",
         "systemctl restart nginx >>/var/log/keepalived/check.log",
-        "killall -0 keepalived",
         "pkill -USR1 keepalived",
-        "pidof keepalived && systemctl start nginx",
         "/etc/keepalived/nginx.sh stop",
-        "/etc/init.d/keepalived status",
+        "pidof nginx >/var/log/keepalived.log",
     ],
 )
 def test_script_that_only_mentions_keepalived_is_accepted(line):
@@ -63,6 +61,34 @@ def test_script_that_only_mentions_keepalived_is_accepted(line):
     }
 
     assert refusals(WEIGHTED, scripts) == []
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "killall -0 keepalived",
+        "pidof keepalived && systemctl start nginx",
+        "systemctl is-active --quiet keepalived",
+        "/etc/init.d/keepalived status",
+    ],
+)
+def test_check_that_needs_keepalived_to_run_is_refused(line):
+    (refusal,) = refusals(WEIGHTED, {PATH: f"#!/bin/sh\n{line}\n"})
+
+    assert f"tests whether keepalived runs in {PATH}:2," in refusal
+
+
+@pytest.mark.parametrize(
+    "call",
+    ['. "$(dirname "$0")/lib.sh"', "cd /etc/keepalived; ./lib.sh", "$DIR/lib.sh"],
+)
+def test_helper_beside_the_script_is_read(call):
+    helper = "/etc/keepalived/lib.sh"
+    scripts = {PATH: f"#!/bin/sh\n{call}\n", helper: "systemctl stop keepalived"}
+
+    (refusal,) = refusals(WEIGHTED, scripts)
+
+    assert f"in {helper}:1," in refusal
 
 
 def test_weighted_check_that_stops_keepalived_becomes_required():

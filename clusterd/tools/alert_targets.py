@@ -46,11 +46,19 @@ def _post(alert: AlertDocument, params: Mapping[str, str]) -> str:
     head = {"Content-Type": "application/json", "User-Agent": "clusterd"}
     body = json.dumps(alert).encode()
     request = urllib.request.Request(params["url"], body, head)  # noqa: S310  # The agent checks it.
+
+    class NoRedirects(urllib.request.HTTPRedirectHandler):
+        def redirect_request(self, *_: object, **__: object) -> None:
+            """Follow none: urllib would send a GET without the alert."""
+
     try:
-        urllib.request.urlopen(request, timeout=DELIVERY_TIMEOUT).close()  # noqa: S310
+        opener = urllib.request.build_opener(NoRedirects)
+        opener.open(request, timeout=DELIVERY_TIMEOUT).close()
     except urllib.request.HTTPError as error:
         error.close()
-        return f"HTTP status {error.code}"
+        if error.code == http.client.SEE_OTHER:  # The request has been processed.
+            return ""
+        return f"HTTP status {error.code}" + "; correct the URL" * (error.code < 400)
     except http.client.HTTPException as error:
         return f"HTTP request failed ({type(error).__name__})"
     return ""

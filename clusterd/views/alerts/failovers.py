@@ -111,8 +111,10 @@ class FailoverFinder:
 
     def _on_departure(self, key: str, entry: HistoryDocument) -> None:
         """Dependents stop in the transition that responds to a fault."""
-        self._places[key] = ""
         node, known = entry["node"], self._faults.get(key)
+        if self._places.get(key) not in (None, "", node) and known is None:
+            return  # A second instance, which the cluster had not started.
+        self._places[key] = ""
         if known is not None and known.node == node:
             return
         if self._cause and entry["transition"] == self._transition:

@@ -4,7 +4,7 @@ import json
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from clusterd.views.alerts.messages import FAILOVER, PROBLEM, AlertDocument
+from clusterd.views.alerts.messages import FAILOVER, PROBLEM, RESOLVED, AlertDocument
 
 T = TypeVar("T")
 
@@ -77,7 +77,7 @@ class Outbox(Generic[T]):
         alerts = [each.alert for each in self._items]
         # A receiver that rejects one kind of alert must not block the later ones.
         is_rejected = self._failures >= len(RETRY_DELAYS)
-        return _merged(alerts[-1] if is_rejected else max(alerts, key=_rank), alerts)
+        return _merged(alerts[-1] if is_rejected else _most_urgent(alerts), alerts)
 
     def finish(self, now: float, *, is_delivered: bool) -> list[T]:
         """End an attempt; return the receipts of the alerts that left the queue."""
@@ -94,10 +94,19 @@ class Outbox(Generic[T]):
         return [each.receipt for each in done]
 
 
-def _rank(alert: AlertDocument) -> tuple[bool, bool, bool]:
+def _most_urgent(alerts: list[AlertDocument]) -> AlertDocument:
+    """Of the alerts about one problem, only the latest counts: it may be its end."""
+    latest: dict[object, AlertDocument] = {}
+    for number, each in enumerate(alerts):
+        problem = each.get("problem")
+        latest[(problem["kind"], problem["what"]) if problem else number] = each
+    return max(latest.values(), key=_rank)
+
+
+def _rank(alert: AlertDocument) -> tuple[bool, ...]:
     is_problem = alert["kind"] == PROBLEM
     is_error = is_problem and alert["problem"]["severity"] == "error"
-    return is_error, is_problem, alert["kind"] == FAILOVER
+    return is_error, is_problem, alert["kind"] == FAILOVER, alert["kind"] == RESOLVED
 
 
 def _merged(head: AlertDocument, alerts: list[AlertDocument]) -> AlertDocument:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from contextlib import suppress
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from typing import cast
 
@@ -134,6 +135,24 @@ def test_mail_has_a_subject_on_one_line_and_every_merged_alert() -> None:
     assert mail["To"] == params["mail_to"]
     for words in ("cause: no disk", "n2 is lost", "3 more"):
         assert words in mail.get_content()
+
+
+def test_redirected_alert_is_not_delivered() -> None:
+    class Moved(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.send_response(301)
+            self.send_header("Location", "/new")
+            self.end_headers()
+
+        def do_GET(self) -> None:
+            self.send_response(200)
+            self.end_headers()
+
+    with receiving(Moved) as hook:
+        error = deliver(ALERT, "url", {"url": f"http://{hook.address}/old"})
+
+    assert error == "HTTP status 301; correct the URL"
 
 
 def test_errors_name_the_cause_but_no_url_or_command() -> None:

@@ -362,6 +362,28 @@ def test_steady_stream_is_rate_limited_and_a_rejected_kind_blocks_nothing() -> N
     assert messages < 40
 
 
+def test_merged_message_does_not_announce_a_problem_that_has_ended() -> None:
+    outbox = Outbox[int]()
+    for kind in ("coordinator", "problem", "resolved"):
+        about = {} if kind == "coordinator" else {"problem": _problem()}
+        outbox.add({**_alert(kind), **about}, 0, 0)
+
+    assert outbox.take(60)["text"] == "resolved (and 2 more)"
+
+
+def test_failover_is_found_after_a_second_instance_was_stopped() -> None:
+    events = ("started n2", "stopped n3", "node-lost n2", "started n1")
+    common = {"resource": "app", "at_wall": 0.0, "transition": "t"}
+    finder = FailoverFinder()
+
+    *_, found = (
+        finder.read({**common, "kind": kind, "node": node})
+        for kind, node in map(str.split, events)
+    )
+
+    assert found["text"] == "failover: app moved from n2 to n1: n2 was lost"
+
+
 def test_without_merging_an_alert_is_dropped_after_four_attempts() -> None:
     outbox = Outbox[int](merges=False)
     outbox.add(_alert("failed"), 1, 0)

@@ -34,18 +34,20 @@ from clusterd.model.resource import primitives_of
 _ACTIVATES = re.compile(r"^\s*(?:Unit|Service)\s*=\s*(\S+)", re.MULTILINE)
 
 
-def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
+def exclusive_units(
+    configuration: Configuration, *, only_leased: bool
+) -> dict[ResourceName, str]:
     """Return the unit of each managed exclusive resource that has one on this node."""
     if not is_systemd_running():
         return {}
     policies = lease_loss_policies(configuration)
-    leased = {name for name, each in policies.items() if each and each.is_leased}
+    names = {k for k, e in policies.items() if e and (e.is_leased or not only_leased)}
     found = {}
     for top in configuration.resources:
         for each in primitives_of(top):
             metas = (each.meta, top.meta, configuration.resource_defaults)
             managed = (meta.is_managed for meta in metas if meta.is_managed is not None)
-            if each.name not in leased or not next(managed, True):
+            if each.name not in names or not next(managed, True):
                 continue
             environment = {
                 "OCF_RESOURCE_TYPE": each.agent.type,
@@ -62,7 +64,7 @@ def enabled_units(configuration: Configuration) -> dict[ResourceName, tuple[str,
     These are its own unit, its workers, and the sockets, timers and paths that
     activate either. Reads files only; the links are those of `systemctl enable`.
     """
-    units = exclusive_units(configuration)
+    units = exclusive_units(configuration, only_leased=False)
     links = set(_enabling_links()) if units else set()
     starters: dict[str, set[tuple[str, str]]] = {}
     for wanted_by, name in links:
@@ -90,7 +92,7 @@ def boot_blocks(configuration: Configuration) -> dict[Path, str]:
     """
     workers: dict[Path, str] = {}
     resources: dict[Path, str] = {}
-    for unit in exclusive_units(configuration).values():
+    for unit in exclusive_units(configuration, only_leased=True).values():
         lease = UnitLease(unit)
         facts = lease.facts()
         if facts is None:

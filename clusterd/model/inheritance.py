@@ -38,15 +38,20 @@ def plain_params(configuration: Configuration, primitive: Primitive) -> dict[str
 
 
 def possible_params(
-    configuration: Configuration, primitive: Primitive
+    configuration: Configuration, primitive: Primitive, facts: RuleFacts | None = None
 ) -> Iterator[dict[str, str]]:
     """Yield the plain parameters, then those with each conditional rule passing.
 
-    Every value that the agent can receive is in at least one of the results.
+    Every value that the agent can receive is in at least one of the results. A rule
+    that the `facts` of a node decide is not conditional.
     """
     layers: list[_Layer] = []
     for each in ancestry(configuration, primitive):
-        layers += [(r.when is None or None, r.params) for r in each.rules if r.params]
+        layers += [
+            (r.when is None or (evaluate(r.when, facts) if facts else None), r.params)
+            for r in each.rules
+            if r.params
+        ]
         layers.append((True, each.params))
     conditional = (n for n, (applies, _) in enumerate(layers) if applies is None)
     for passing in (None, *conditional):

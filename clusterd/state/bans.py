@@ -63,7 +63,7 @@ def promotion_constraints(
         applies = found.get("node") == node
         if (rule := found.rule) is not None:
             role, text = rule.role or role, rule.score
-            applies = bool(evaluate(rule, _facts(state, node)))
+            applies = bool(evaluate(rule, node_facts(state, node)))
         score = read_score(text or "") or 0
         if applies and (role in _PROMOTED or score <= -INFINITY):
             yield found.id, score
@@ -72,7 +72,7 @@ def promotion_constraints(
 def node_attributes(state: Replicated, node: NodeName) -> dict[str, str]:
     """Return a node's attributes, except those that depend on the date."""
     rules = [r for e in state.configuration.nodes if e.name == node for r in e.rules]
-    found = dict(_facts(state, node).attributes)
+    found = dict(node_facts(state, node).attributes)
     for rule in reversed(rules):
         if rule.when is None:
             found.update(rule.attributes)
@@ -81,7 +81,7 @@ def node_attributes(state: Replicated, node: NodeName) -> dict[str, str]:
 
 def _promotion_locations(clone: Resource, state: Replicated) -> AllowedNodes:
     targets = promotion_targets(state.configuration).get(clone.name, ())
-    return AllowedNodes(state.configuration, targets, partial(_facts, state))
+    return AllowedNodes(state.configuration, targets, partial(node_facts, state))
 
 
 class Bans:
@@ -99,7 +99,9 @@ class Bans:
             and each.resource in names
         }
         targets = targets_by_resource(state.configuration).get(self._top.name, ())
-        self._nodes = AllowedNodes(state.configuration, targets, partial(_facts, state))
+        self._nodes = AllowedNodes(
+            state.configuration, targets, partial(node_facts, state)
+        )
 
     def covers(self, node: NodeName) -> bool:
         """Tell whether the resource is kept off `node`."""
@@ -113,7 +115,7 @@ class Bans:
         return selected_nodes(self._state, self._top)
 
 
-def _facts(state: Replicated, node: NodeName) -> RuleFacts:
+def node_facts(state: Replicated, node: NodeName) -> RuleFacts:
     """Return a node's attributes; those that the scheduler derives are unknown."""
     configuration, status = state.configuration, state.status
 

@@ -17,6 +17,7 @@ from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.remote_placement import labels_of
 from clusterd.model.resource import Primitive
+from clusterd.model.rule_matching import RuleFacts
 from clusterd.state.bans import is_banned
 from clusterd.state.replicated import Replicated
 
@@ -39,6 +40,11 @@ _EXECUTABLES = {
     "HAProxy": ("binary", "haproxy"),
 }
 """The built-in agents' parameters that name a program, with their defaults."""
+_QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")
+_IN_SCRIPT = re.compile(
+    r"(?:^|[;&|{]|\b(?:if|then|else|do|exec)\s)\s*(?:runuser\s[^;]*?--\s)?"
+    r"(/[\w./+-]+)(?=$|[\s;&|])"
+)
 
 
 class ProgramKind(Enum):
@@ -47,11 +53,13 @@ class ProgramKind(Enum):
     COMMAND = "command"
     AGENT = "agent"
     UNIT = "unit"
+    USER = "user"
+    INTERFACE = "interface"
 
 
 @dataclass(frozen=True, slots=True)
 class Program:
-    """Something that a resource executes; `search` is a PATH that it sets."""
+    """Something that a resource needs; `search` is a PATH that it sets."""
 
     kind: ProgramKind
     name: str
@@ -118,11 +126,11 @@ class ProbeReply:
 
 
 def programs_of(
-    configuration: Configuration, primitive: Primitive
+    configuration: Configuration, primitive: Primitive, facts: RuleFacts
 ) -> Iterator[tuple[str, Program]]:
-    """Yield what a primitive executes, each after the parameter that names it.
+    """Yield what a primitive needs, each after the parameter that names it.
 
-    A parameter that a rule or a secret provides is left out.
+    A parameter is left out if it is a secret, or a node's `facts` do not decide it.
     """
     agent = primitive.agent
     if agent.is_remote_node:
@@ -130,7 +138,7 @@ def programs_of(
     yield "", Program(ProgramKind.AGENT, str(agent))
     if agent.provider != "clusterd":
         return
-    first, *others = possible_params(configuration, primitive)
+    first, *others = possible_params(configuration, primitive, facts)
     params = {
         name: value if all(each.get(name) == value for each in others) else ""
         for name, value in {
@@ -147,8 +155,22 @@ def programs_of(
     variables = _words(params.get("environment", ""))
     search = next((e[5:] for e in variables if e.startswith("PATH=")), "")
     for name in _COMMANDS.get(agent.type, ()):
-        for program in _words(params.get(name, ""))[:1]:
+        for program in _executed(params.get(name, "")):
             yield name, Program(ProgramKind.COMMAND, program, search)
+    if agent.type in _COMMANDS and params.get("user"):
+        yield "user", Program(ProgramKind.USER, params["user"])
+    if agent.type == "VIP" and params.get("nic") and "netns" not in params:
+        yield "nic", Program(ProgramKind.INTERFACE, params["nic"])
+
+
+def _executed(command: str) -> list[str]:
+    """Return a command's program, and the absolute paths that its `sh -c` runs."""
+    match words := _words(command):
+        case ["sh" | "bash" | "/bin/sh" | "/bin/bash", "-c", script, *_]:
+            return [words[0], *_IN_SCRIPT.findall(_QUOTED.sub("x", script))]
+        case ["runuser", *_] if "--" in words:
+            return [words[0], *_executed(shlex.join(words[words.index("--") + 1 :]))]
+    return words[:1]
 
 
 def mount_points(configuration: Configuration) -> tuple[str, ...]:

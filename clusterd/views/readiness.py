@@ -15,6 +15,8 @@ _CLOSED_CAUSE = "connection attempts from other nodes are dropped or rejected"
 
 def program_text(resource: str, parameter: str, program: Program) -> str:
     """Return the statement that a program is unusable, without the nodes."""
+    if program.kind in (ProgramKind.USER, ProgramKind.INTERFACE):
+        return f"resource `{resource}`: its `{parameter}` cannot be used"
     what = "agent" if program.kind is ProgramKind.AGENT else "the program in"
     what = "the unit in" if program.kind is ProgramKind.UNIT else what
     return f"resource `{resource}`: {what} `{parameter or program.name}` cannot be run"

@@ -2,6 +2,8 @@
 
 import asyncio
 import os
+import pwd
+import socket
 from contextlib import suppress
 from dataclasses import replace
 
@@ -68,6 +70,8 @@ class ReadinessTester:
         if program.kind is ProgramKind.COMMAND:
             search = f"{program.search}:{self._paths.tools}"
             return program_problem(program.name, search, mounts)
+        if program.kind in (ProgramKind.USER, ProgramKind.INTERFACE):
+            return _absence(program)
         is_unit = program.kind is ProgramKind.UNIT
         agent = AgentName.parse(f"systemd:{program.name}" if is_unit else program.name)
         if agent.script_path:
@@ -80,6 +84,17 @@ class ReadinessTester:
         if uses_sdk(file):  # The runner ignores its `#!` line.
             return access_problem(str(file))
         return program_problem(str(file), "", mounts)
+
+
+def _absence(needed: Program) -> str:
+    try:
+        if needed.kind is ProgramKind.INTERFACE:
+            socket.if_nametoindex(needed.name)
+        elif not needed.name.isdigit():
+            pwd.getpwnam(needed.name)
+    except (OSError, KeyError, ValueError):
+        return f"{needed.kind.value} {needed.name} does not exist"
+    return ""
 
 
 async def watch_tools(engine: AnyEngine, paths: Paths) -> None:

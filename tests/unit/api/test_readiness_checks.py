@@ -66,3 +66,29 @@ def test_health_names_an_older_node_as_unchecked(served):
     checks = {e["check"]: e["text"] for e in ask(served, "health")["checks"]}
 
     assert checks["programs"] == "no problem found; not checked on n2"
+
+
+def test_node_is_asked_about_its_own_scripts_user_and_interface(served):
+    text = """
+resources:
+  vip: {agent: clusterd:VIP, params: {ip: 192.0.2.9, nic: eth9}}
+  late: {agent: clusterd:VIP, params: {ip: 192.0.2.8, nic: vlan7}}
+  app:
+    agent: clusterd:Process
+    params: {command: "sh -c 'if true; then /opt/a /arg >/log; fi'", user: shop}
+    rules: [{when: {attribute: "#uname", value: n2}, params: {command: /opt/b}}]
+groups: {site: {members: [app, late]}}
+"""
+    asked = {}
+
+    def record(node, query):
+        asked[node] = {
+            e.name for e in query.programs if e.kind is not ProgramKind.AGENT
+        }
+        return missing_commands(node, query)
+
+    served.backend.readiness = record
+
+    assert ask(served, "config-validate", text=text)["ok"]
+    assert asked["n1"] == {"eth9", "shop", "sh", "/opt/a"}
+    assert asked["n2"] == {"eth9", "shop", "/opt/b"}

@@ -17,5 +17,10 @@ CONTAINER_COMMANDS = (
     "stonith_admin",
 )
 """The commands that an agent in a container may run on the host."""
-CLUSTER_COMMANDS = (*CONTAINER_COMMANDS, "clusterd_alerts", "crm_diff")
+CLUSTER_COMMANDS = (
+    *CONTAINER_COMMANDS,
+    "clusterd_replication",
+    "clusterd_alerts",
+    "crm_diff",
+)
 """All commands. The last two would give a container the host's programs and files."""

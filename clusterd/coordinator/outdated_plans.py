@@ -259,6 +259,7 @@ def _status_changes(
         yield Change(_top(before, instance), node)
     for name in (
         *_differing(*({e.clone: e for e in s.promotions} for s in both)),
+        *_differing(*({e.clone: e for e in s.replications} for s in both)),
         *_differing(*({e.clone: e for e in s.rollouts} for s in both)),
         *_differing(*({e.name: e for e in s.removed} for s in both)),
     ):
@@ -288,6 +289,7 @@ def _other_fields(status: Status) -> Status:
         rollouts=(),
         removed=(),
         promotions=(),
+        replications=(),
         rejoins=(),
         notifications=(),
         killed={},  # No plan reads it.

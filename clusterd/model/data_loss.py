@@ -1,7 +1,7 @@
 """Decide whether a promotion is refused because the instance may lack data.
 
 There are two reasons. A former primary lacks what its successor has committed. And with
-`synchronous-replicas: N`, a commit is only known to be on N + 1 servers, so it may be
+N synchronous replicas, a commit is only known to be on N + 1 servers, so it may be
 on none of the running ones if more than N are missing. Otherwise one of those has every
 commit, and the agent must choose it. See docs/explanation/promotable-clones.md.
 """
@@ -53,6 +53,34 @@ class DataRefusal:
     """The servers that may have the only copies of a commit, if that is the reason."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CommitCopies:
+    """Each commit is on `primary`, and on `tolerated` more of the `servers`."""
+
+    primary: NodeName
+    servers: tuple[NodeName, ...]
+    followers: tuple[NodeName, ...]
+    """The servers whose data an agent can compare."""
+    tolerated: int
+    is_recorded: bool = False
+    """The agent has recorded this, and a demoted primary may run no server."""
+
+    def refusal(self, node: NodeName, running: set[NodeName]) -> DataRefusal | None:
+        """Say why `node` may not be promoted beside the `running` instances."""
+        if node == self.primary:
+            return None
+        compared = (*self.followers, *([] if self.is_recorded else [self.primary]))
+        present = running.intersection(compared)
+        if node not in present:
+            kind = "synchronous replica" if self.is_recorded else "replica"
+            return DataRefusal(reason=f"not known to run as a {kind} of {self.primary}")
+        missing = tuple(each for each in self.servers if each not in present)
+        if self.primary in present or len(missing) <= self.tolerated:
+            return None
+        reason = f"a replica that may lack commits held by {', '.join(missing)}"
+        return DataRefusal(reason=reason, missing=missing)
+
+
 def data_refusals(
     state: ClusterFacts,
     clone: Clone,
@@ -67,28 +95,50 @@ def data_refusals(
     last = state.status.promotion_of(clone.name)
     if last is None:
         return {}
-    tolerated = clone.synchronous_replicas or 0
-    running = staying_instances(state, clone).difference(without) if tolerated else ()
-    present = {each for each in running if each in (last.node, *last.followers)}
-    missing = tuple(each for each in last.servers if each not in present)
-    accepted = {
-        each.node
-        for each in state.status.moves
-        if each.resource == clone.name and each.accepts_outdated
-    }
+    copies = commit_copies(state, clone, last)
+    running = staying_instances(state, clone).difference(without) if copies else set()
+    accepted = forced_promotions(state, clone)
     found = {}
     for node in nodes:
         if node in last.outdated:
             found[node] = DataRefusal(reason="a former primary that may lack data")
-        elif not tolerated or node == last.node or node in accepted:
-            continue
-        elif node not in present:
-            reason = f"not known to run as a replica of {last.node}"
-            found[node] = DataRefusal(reason=reason)
-        elif last.node not in present and len(missing) > tolerated:
-            reason = f"a replica that may lack commits held by {', '.join(missing)}"
-            found[node] = DataRefusal(reason=reason, missing=missing)
+        elif copies and node not in accepted and (why := copies.refusal(node, running)):
+            found[node] = why
     return found
+
+
+def commit_copies(
+    state: ClusterFacts, clone: Clone, last: Promotion
+) -> CommitCopies | None:
+    """Return where the commits are; None if the replication is asynchronous."""
+    if (record := state.status.replication_of(clone.name)) is not None:
+        return CommitCopies(
+            primary=record.primary,
+            servers=tuple(sorted((record.primary, *record.synchronous))),
+            followers=record.synchronous,
+            tolerated=record.copies,
+            is_recorded=True,
+        )
+    if not clone.synchronous_replicas:
+        return None
+    return CommitCopies(
+        primary=last.node,
+        servers=last.servers,
+        followers=last.followers,
+        tolerated=clone.synchronous_replicas,
+    )
+
+
+def required_replicas(state: ClusterFacts, clone: Clone) -> int:
+    """Return the number of replicas without which commits do not return."""
+    record = state.status.replication_of(clone.name)
+    return (clone.synchronous_replicas or 0) if record is None else record.required
+
+
+def forced_promotions(state: ClusterFacts, clone: Clone) -> set[NodeName]:
+    """Return the target of the clone's `move --override outdated`, if any."""
+    moves = (each for each in state.status.moves if each.resource == clone.name)
+    return {each.node for each in moves if each.accepts_outdated and each.node}
 
 
 def staying_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:

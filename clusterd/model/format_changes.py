@@ -147,3 +147,7 @@ FINDING_HISTORY_FORMAT = 5
 
 PROBLEM_ALERTS_FORMAT = 5
 """Every full member can send the alerts of problems. Before, an old daemon cannot."""
+
+REPLICATION_RECORD_FORMAT = 5
+"""The agent of a primary can record its synchronous replicas. Before, they were derived
+from the promotion scores."""

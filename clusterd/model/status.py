@@ -13,6 +13,7 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.promotion import Promotion
 from clusterd.model.protection import Protection
 from clusterd.model.removed import RemovedPrimitive
+from clusterd.model.replication import ReplicationRecord
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 
@@ -332,6 +333,8 @@ class Status:
     serve a pool (log format 4)."""
     notifications: tuple[OwedNotification, ...] = ()
     """The oldest first (log format 5)."""
+    replications: tuple[ReplicationRecord, ...] = ()
+    """At most one per clone (log format 5)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""
@@ -355,6 +358,10 @@ class Status:
     def promotion_of(self, clone: ResourceName) -> Promotion | None:
         """Return the last promotion of a clone with one primary, or None."""
         return next((each for each in self.promotions if each.clone == clone), None)
+
+    def replication_of(self, clone: ResourceName) -> ReplicationRecord | None:
+        """Return what a clone's agent has recorded about its replicas, or None."""
+        return next((each for each in self.replications if each.clone == clone), None)
 
     def rejoin_of(self, clone: ResourceName, node: NodeName) -> Rejoin | None:
         """Return the record of a clone's rejoin commands on `node`, or None."""

@@ -36,6 +36,7 @@ __all__ = [
     "program",
     "promotion",
     "readiness",
+    "replication",
     "safe_files",
     "service",
     "strikes",

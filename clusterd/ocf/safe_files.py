@@ -140,10 +140,12 @@ def replace_file(
     *,
     mode: int = 0o666,
     owner: tuple[int, int] | None = None,
+    durable: bool = False,
 ) -> None:
     """Replace a file atomically. A link at `path` is replaced, not followed.
 
-    `mode` is reduced by the umask; `owner` is a uid and a gid.
+    `mode` is reduced by the umask; `owner` is a uid and a gid. With `durable`, a power
+    failure leaves the old or the new text, not an empty file.
     """
     with _Resolver(path) as resolver:
         directory, name = resolver.parent(path)
@@ -152,10 +154,15 @@ def replace_file(
         flags = os.O_WRONLY | os.O_CREAT | os.O_EXCL
         descriptor = os.open(draft, flags, mode, dir_fd=directory)
         try:
-            with os.fdopen(descriptor, "w", encoding="utf-8") as file:
+            with os.fdopen(
+                descriptor, "w", encoding="utf-8", errors="surrogateescape"
+            ) as file:
                 file.write(text)
                 if owner is not None:
                     os.fchown(descriptor, *owner)
+                if durable:
+                    file.flush()
+                    os.fsync(descriptor)
             os.replace(draft, name, src_dir_fd=directory, dst_dir_fd=directory)
         except OSError:
             _unlink(directory, draft)

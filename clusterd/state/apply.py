@@ -29,6 +29,10 @@ from clusterd.state.promotions import track_promotions
 from clusterd.state.rejoins import track_rejoins
 from clusterd.state.repairs import report_repair
 from clusterd.state.replicated import Replicated
+from clusterd.state.replication import (
+    drop_unconfigured_replications,
+    report_replication,
+)
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.restart import restart
 from clusterd.state.results import forget, record
@@ -58,6 +62,7 @@ def apply(
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
     changed = track_rejoins(track_promotions(changed))
+    changed = drop_unconfigured_replications(changed)
     changed = track_notifications(changed, proposal.command)
     changed = update_balancers(state, changed, proposal.command)
     changed = complete_timing_change(changed, proposal.command)
@@ -144,6 +149,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.release(state, command)
         case commands.ReportThaw():
             return membership.report_thaw(state, command)
+        case commands.ReportReplication():
+            return report_replication(state, command)
         case commands.ReportRepair():
             return report_repair(state, command)
         case commands.ReportResetAbility():

@@ -17,6 +17,7 @@ from clusterd.model.history import Decision
 from clusterd.model.managed_file import FileVersion
 from clusterd.model.membership import MemberKind, Proof, ResetAbility, WatchdogCaveat
 from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.replication import ReplicationRecord
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
@@ -520,6 +521,15 @@ class ReportRepair:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportReplication:
+    """Store the next revision of a record, for the agent on `node` (format 5)."""
+
+    node: NodeName
+    record: ReplicationRecord
+    wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportResetAbility:
     """Record whether the guard of `node` can reset its host (format 5)."""
 
@@ -754,6 +764,7 @@ Command: TypeAlias = (
     | ExpireUsers
     | ReportThaw
     | ReportRepair
+    | ReportReplication
     | ReportResetAbility
     | ReportStops
     | ReportReset

@@ -107,6 +107,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.Restart: _Row(Replan.ALWAYS, Scope.CONDITIONAL, _node, _ANY),
     c.CleanUp: _Row(Replan.ALWAYS, Scope.CONDITIONAL, _node, _ANY),
     c.SetAttributes: _Row(Replan.CONDITIONAL, Scope.CONDITIONAL, _of_changes, _ANY),
+    c.ReportReplication: _Row(Replan.ALWAYS, Scope.NAMED, _none, _ANY),
     c.SetDrain: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     # Transitions.
     c.TakeOver: _Row(Replan.NEVER, Scope.CONFIGURATION, _node, _ANY),

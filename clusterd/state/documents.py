@@ -69,6 +69,7 @@ ProblemKind = Literal[
     "resource-down-unmanaged",
     "resource-multiply-active",
     "resource-unreleased",
+    "resource-commits-blocked",
     "resource-degraded",
     "resource-unmonitored",
     "removed-stop-failed",

@@ -28,9 +28,13 @@ TOOLS = {
     "stonith_admin": "stonith_admin",
     "pacemakerd": "crm_node",
     "clusterd_alerts": "alerts",
+    "clusterd_replication": "replication",
 }
 """The module of each tool; only that module is imported."""
-_LIVE_TOOLS = ("attrd_updater", "crm_ticket", "crmadmin", "clusterd_alerts")
+_LIVE_TOOLS = (
+    *("attrd_updater", "crm_ticket", "crmadmin"),
+    *("clusterd_alerts", "clusterd_replication"),
+)
 """The tools that refuse `CIB_file`, because a CIB lacks what they report."""
 
 

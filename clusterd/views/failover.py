@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
 from clusterd.model.constraint import Colocation
-from clusterd.model.data_loss import data_refusals, staying_instances
+from clusterd.model.data_loss import data_refusals, required_replicas, staying_instances
 from clusterd.model.exclusive import release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -204,7 +204,7 @@ def _replication_risks(clone: Clone, state: Replicated) -> Iterator[str]:
         primaries = [each for each in replicas if each not in refusals][:1]
         replicas = [each for each in replicas if each not in primaries]
     cause = _replica_shortage(clone, state, staying)
-    if clone.synchronous_replicas and not cause:
+    if _has_fixed_servers(clone, state) and not cause:
         cause = promotion_obstacles(state, clone, replicas, without=primaries)
     if primaries and cause:
         yield f"{name} will be unable to fail over: {cause}"
@@ -226,13 +226,40 @@ def _replica_shortage(
     clone: Clone, state: Replicated, running: Collection[NodeName]
 ) -> str:
     """Say if too few of the `running` instances are replicas for commits to return."""
-    replicas, needed = len(running) - 1, clone.synchronous_replicas
+    replicas, needed = len(running) - 1, required_replicas(state, clone)
     if needed and replicas < needed:
         count = f"only {replicas} of the {needed} synchronous replicas can acknowledge"
         return f"{count if replicas else 'no replica runs'}, so commits do not return"
     if not replicas and len(hosts_of(state, clone.name)) > 1:
+        if state.status.replication_of(clone.name):
+            return "no replica runs, so only the primary has new commits"
         return "no replica runs, so synchronous replication would also block writes"
     return ""
+
+
+def blocked_commits(state: Replicated) -> Iterator[tuple[Clone, str]]:
+    """Yield each clone whose primary lacks replicas to commit, with the cause."""
+    for last in state.status.promotions:
+        clone = state.configuration.top_of(last.clone)
+        if not isinstance(clone, Clone):
+            continue
+        needed, running = (
+            required_replicas(state, clone),
+            active_instances(state, clone),
+        )
+        replicas = running.keys() - promoted_nodes(clone, state)
+        has_primary = len(replicas) < len(running)
+        if record := state.status.replication_of(clone.name):
+            replicas &= set(record.connected)
+        if has_primary and len(replicas) < needed:
+            count = f"only {len(replicas)} of {needed} replicas"
+            yield clone, f"{count if replicas else 'no replica'} can acknowledge them"
+
+
+def _has_fixed_servers(clone: Clone, state: Replicated) -> bool:
+    """Tell whether a stopped replica keeps counting as a missing server."""
+    is_recorded = state.status.replication_of(clone.name) is not None
+    return bool(clone.synchronous_replicas) and not is_recorded
 
 
 def _replication_hint(
@@ -242,6 +269,8 @@ def _replication_hint(
     primaries: Sequence[NodeName],
 ) -> str:
     refusals = data_refusals(state, clone, replicas, without=primaries)
+    if refusals and state.status.replication_of(clone.name):
+        return "wait until a replica has caught up; if none does, check the replication"
     missing = {node for each in refusals.values() for node in each.missing}
     if stopped := sorted(missing - active_instances(state, clone).keys()):
         where = abbreviate(stopped)

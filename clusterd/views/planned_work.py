@@ -10,7 +10,7 @@ from functools import cached_property
 from clusterd.config.location_checks import find_check
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import RuledLocation
-from clusterd.model.data_loss import data_refusals
+from clusterd.model.data_loss import data_refusals, required_replicas
 from clusterd.model.exclusive import release_of
 from clusterd.model.helper import Helper
 from clusterd.model.identity_cache import IdentityCache
@@ -182,9 +182,8 @@ class PlannedWork:
             return False
         if self.awaits_scores(clone):
             return True
-        if len(active_instances(self._state, clone)) <= (
-            clone.synchronous_replicas or 0
-        ):
+        required = required_replicas(self._state, clone)
+        if len(active_instances(self._state, clone)) <= required:
             return False  # Commits do not return.
         hosts = {each.name for each in hosts_of(self._state, clone.name)}
         return self._is_just_requested(clone) or any(

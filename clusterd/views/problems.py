@@ -46,6 +46,7 @@ from clusterd.state.resource_state import Presence
 from clusterd.views.disks import disk_problems, slow_disk_problems
 from clusterd.views.failover import (
     NEEDS_FENCING,
+    blocked_commits,
     failover_condition,
     failover_obstacles,
 )
@@ -166,6 +167,12 @@ def _failover_problems(
     protection: Sequence[ProtectionDocument],
     work: PlannedWork,
 ) -> Iterator[ProblemDocument]:
+    for clone, cause in blocked_commits(state):
+        text, hint = f"commits of {clone.name} do not return", "bring a replica back"
+        found = problem(
+            "resource-commits-blocked", "error", clone.name, text, cause, hint
+        )
+        yield marked(found, is_planned=work.awaits_scores(clone))
     for each in failover_obstacles(state, resources, protection):
         name, text = each.resource, f"{each.resource} cannot fail over"
         found = problem("no-failover", "warning", name, text, each.cause, each.hint)

@@ -5,7 +5,7 @@ from functools import reduce
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation
-from clusterd.model.data_loss import data_refusals
+from clusterd.model.data_loss import commit_copies, data_refusals
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import score_in, unmonitored_roles
@@ -94,12 +94,16 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
     refusals = data_refusals(state, clone, running)
     if last is None or not (refusals or last.outdated):
         return ""
-    hint = f"bring back the instance on {last.node}, which was promoted last"
+    copies = commit_copies(state, clone, last)
+    primary, followers = (
+        (copies.primary, copies.followers) if copies else (last.node, ())
+    )
+    hint = f"bring back the instance on {primary}, which was promoted last"
     if not refusals:
-        return "" if last.node in running else hint
+        return "" if primary in running else hint
     missing = max(each.missing for each in refusals.values())
-    needed = len(missing) - (clone.synchronous_replicas or 0)
-    replicas = [each for each in missing if each in last.followers]
+    needed = len(missing) - (copies.tolerated if copies else 0)
+    replicas = [each for each in missing if each in followers]
     if 0 < needed <= len(replicas):
         some = f"{needed} of " if needed < len(replicas) else ""
         hint += f", or on {some}{abbreviate(replicas)}"
@@ -107,7 +111,7 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
     def rank(node: NodeName) -> tuple[bool, bool, int]:
         """Prefer a node that `move` accepts, a replica, and a later primary."""
         age = last.outdated.index(node) if node in last.outdated else len(last.outdated)
-        return not score_obstacle(state, clone, node), node in last.followers, age
+        return not score_obstacle(state, clone, node), node in followers, age
 
     move = f"clusterctl move {clone.name} {max(refusals, key=rank)} --override outdated"
     return f"{hint}; to accept the loss of changes instead: {move}"

@@ -213,7 +213,8 @@ def _health(
     steps -= {e["what"] for e in found if "planned" not in e and e["kind"] in _OUTAGES}
     if any(_is_down(r, e, state, retried) for r, e in pairs if r.name not in steps):
         return "FAILED"
-    if has_pool_outage(state, resources, work):
+    kinds = {each["kind"] for each in found if "planned" not in each}
+    if "resource-commits-blocked" in kinds or has_pool_outage(state, resources, work):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 

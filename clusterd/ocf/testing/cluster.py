@@ -2,6 +2,7 @@
 
 They implement the options of `attrd_updater`, `crm_attribute`, `crm_master` and
 `crm_node` that agents use. The promotion score is stored as an ordinary attribute.
+`clusterd_replication` checks the revision, but not which node is the primary.
 """
 
 from pathlib import Path
@@ -25,7 +26,7 @@ while [ $# -gt 0 ]; do
     esac
     shift
 done
-cd "$CLUSTER_MEMORY" || exit 102
+cd "${{CLUSTER_MEMORY:-${{0%/*}}/../memory}}" || exit 102
 case "$act" in
     set) mkdir -p "$name" && echo "$value" >"$name/$node" ;;
     delete) rm -f "$name/$node" ;;
@@ -44,6 +45,21 @@ case "$act" in
     *) exit 64 ;;
 esac
 """
+_REPLICATION = """#!/bin/sh
+cd "${0%/*}/../memory" && exec 9>>.lock && flock 9 || exit 102
+[ -e .record ] || printf '%s\\n' revision=0 primary= synchronous= copies=1 \\
+    connected= required=1 data= >.record
+if [ $# = 0 ]; then
+    cat .record
+    for key in available forced; do echo "$key=$(cat ".$key" 2>/dev/null)"; done
+elif grep -qx "$1" .record; then
+    revision=$((${1#revision=} + 1)) && shift
+    printf '%s\\n' "revision=$revision" "$@" >.record
+else
+    echo "clusterd_replication: the record has changed meanwhile" >&2
+    exit 103
+fi
+"""
 
 
 class Cluster:
@@ -55,8 +71,9 @@ class Cluster:
         self._tools = folder / "tools"
         for each in (self._memory, self._tools):
             each.mkdir(parents=True, exist_ok=True)
-        for name in _NAMES:
-            (self._tools / name).write_text(_TOOL)
+        scripts = dict.fromkeys(_NAMES, _TOOL) | {"clusterd_replication": _REPLICATION}
+        for name, text in scripts.items():
+            (self._tools / name).write_text(text)
             (self._tools / name).chmod(0o755)
 
     def surroundings(self, node: str) -> dict[str, str]:
@@ -76,6 +93,16 @@ class Cluster:
         folder = self._memory / name
         files = folder.iterdir() if folder.is_dir() else ()
         return {each.name: each.read_text().strip() for each in files}
+
+    def set_available(self, *nodes: str, forced: str = "") -> None:
+        """Set `available` and `forced` of the replication record."""
+        (self._memory / ".available").write_text(" ".join(nodes))
+        (self._memory / ".forced").write_text(forced)
+
+    def replication(self) -> dict[str, str]:
+        """Return the stored fields of the replication record."""
+        lines = (self._memory / ".record").read_text().splitlines()
+        return dict(each.split("=", 1) for each in lines)
 
     def lose(self, node: str) -> None:
         """Delete a node's attributes, as when it loses power."""

@@ -6,6 +6,9 @@ from clusterd.model.status import Operation, monitor_key
 EVENT_SPACING = 0.2
 """Minimum seconds between event-triggered monitors of a flapping resource."""
 
+_FIRST_REASON_PAUSE, _LAST_REASON_PAUSE = 4.0, 60.0
+"""Seconds between two reports of a degraded resource that differ only by the reason."""
+
 
 class Recurrence:
     """One recurring operation of one resource.
@@ -21,6 +24,8 @@ class Recurrence:
         """The next run was triggered by an event."""
         self._is_busy = False
         self._reported: tuple[Outcome, ExitCode] | None = None
+        self._reason, self._reason_at = "", 0.0
+        self._reason_pause = _FIRST_REASON_PAUSE
         self._again_at: float | None = None
 
     @property
@@ -45,6 +50,7 @@ class Recurrence:
     def mark_reported(self, result: OperationResult) -> None:
         """Record `result` as the one that the cluster already knows."""
         self._reported = (result.outcome, result.code)
+        self._reason = result.reason
 
     def record_result(self, result: OperationResult, now: float) -> bool:
         """Record a result and schedule the next run; tell whether to report it."""
@@ -56,9 +62,23 @@ class Recurrence:
         # The node asks for evidence only until the log has it.
         should_report |= result.evidence is not None
         if should_report:
+            self._reason_pause = _FIRST_REASON_PAUSE
+        elif self._has_new_reason(result, now):
+            should_report = True
+            self._reason_pause = min(1.5 * self._reason_pause, _LAST_REASON_PAUSE)
+        if should_report:
             self.mark_reported(result)
+            self._reason_at = now
         self.reschedule(now)
         return should_report
+
+    def _has_new_reason(self, result: OperationResult, now: float) -> bool:
+        return (
+            bool(self.operation.interval)
+            and result.is_degraded
+            and result.reason != self._reason
+            and now >= self._reason_at + self._reason_pause
+        )
 
     def reschedule(self, now: float, *, at_once: bool = False) -> None:
         """Schedule the next run: after the interval, or earlier for an event.

@@ -27,6 +27,7 @@ DEFAULT_TIMEOUT = 3600.0
 CHECK_TIMEOUT = 60.0
 FIRST_PAUSE, MAX_PAUSE = 10.0, 300.0
 LINE_MAX = 400
+CANCELLED = "it was cancelled"
 STREAK_ENDS_AFTER = 3600.0
 """Seconds without a run of either command after which attempts count from one again."""
 

@@ -11,6 +11,7 @@ from clusterd.model.activity import may_be_active
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.rejoin import (
+    CANCELLED,
     STREAK_ENDS_AFTER,
     describe_failure,
     has_failed,
@@ -161,7 +162,7 @@ def _track_instance(state: Replicated, clone: Clone, node: NodeName) -> Replicat
     ):
         record = replace(record, operation=None)
         if running.operation == REJOIN:
-            record = replace(record, error="it was cancelled")
+            record = replace(record, error=CANCELLED)
     if not record.reason and not wanted and history and not history.pending:
         # Only the pause after a repair is kept, or repairs could follow without any.
         pause = 0.0 if record.checks else record.pause

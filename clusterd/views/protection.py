@@ -314,8 +314,8 @@ class _View:
             )
         if basis == "pending":
             return (
-                "to specify how it is stopped on quorum loss, set the meta attribute"
-                " `release` or declare the release class in the agent's metadata"
+                "this holds only until it has started; then see clusterctl status"
+                " -o wide"
             )
         if basis == "unleased":
             if self._has_fencing:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from math import ceil
 
-from clusterd.model.rejoin import obstacle, remaining_pause
+from clusterd.model.rejoin import CANCELLED, obstacle, remaining_pause
 from clusterd.model.resource import Clone
 from clusterd.model.status import Rejoin
 from clusterd.state.documents import ProblemDocument
@@ -29,7 +29,8 @@ def rejoin_problems(state: Replicated, now_wall: float) -> Iterator[ProblemDocum
             hint = f"wait; to cancel it: clusterctl resource ban {name} {node}"
         else:
             text = f"{name} has to rejoin on {node}"
-            failed = record.error and f"`rejoin-command` failed: {record.error}"
+            error = "" if record.error == CANCELLED else record.error
+            failed = error and f"`rejoin-command` failed: {error}"
             outlook = _outlook(state, clone, record, now_wall)
             cause = f"{failed or record.cause} ({outlook})"
             hint = retry if failed else f"clusterctl history {name}"

@@ -138,7 +138,17 @@ class ActionReasons:
         if any(failed_promotions(each) > own for each in resource.top.children):
             text += " apart from instances whose promotion has failed"
         failures = open_failures(self.context, resource)
+        text = self._role_move(resource) or text
         return failures or [Reason(text=text, rule="PLC-125")]
+
+    def _role_move(self, resource: Resource) -> str:
+        """Describe the request that moves the promoted role to or from an instance."""
+        node = resource.assigned_node
+        for each in self.context.state.status.moves:
+            is_here = node is not None and node.name in (each.node, each.source)
+            if each.is_promotion and each.resource == resource.top.id and is_here:
+                return f"a move of the promoted role to {each.node or 'another node'}"
+        return ""
 
     def why_demote(self, resource: Resource) -> list[Reason]:
         """Return why an instance is demoted: it stops, has failed, or is outscored."""
@@ -155,7 +165,7 @@ class ActionReasons:
                 "another instance has a higher promotion score; this one has"
                 f" {notation.score(score)}"
             )
-        return [Reason(text=text, rule="PLC-125")]
+        return [Reason(text=self._role_move(resource) or text, rule="PLC-125")]
 
     def why_start(self, resource: Resource) -> list[Reason]:
         """Return why a primitive starts."""

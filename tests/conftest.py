@@ -77,6 +77,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="import and run the *.crm and keepalived *.conf files found in DIR",
     )
     parser.addoption(
+        "--postgresql",
+        type=Path,
+        default=max(Path("/usr/lib/postgresql").glob("*/bin"), default=None),
+        metavar="DIR",
+        help="test the PostgreSQL agent with the programs in this directory",
+    )
+    parser.addoption(
         "--haproxy",
         type=Path,
         default=None,

@@ -65,6 +65,7 @@ from clusterd.views.pair import (
     has_unused_tiebreaker,
     two_holders_note,
 )
+from clusterd.views.replication import replication_advice, replication_errors
 
 COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
@@ -347,6 +348,20 @@ def warn_two_nodes(loaded: Loaded, text: str, file: str, state: Replicated) -> L
     return _warn(loaded, [obstacle.cause], text, file, obstacle.hint)
 
 
+def check_replication(
+    loaded: Loaded, text: str, file: str, state: Replicated
+) -> Loaded:
+    """Reject a replicated database that cannot work; warn if its writes will wait."""
+    if loaded.configuration is None:
+        return loaded
+    after = replace(state, configuration=loaded.configuration)
+    for message, hint in replication_advice(after):
+        loaded = _warn(loaded, [message], text, file, hint)
+    for message, hint in replication_errors(after):
+        loaded = add_diagnostics(loaded, text, file, Code.BAD_VALUE, [message], hint)
+    return loaded
+
+
 def warn_ended_notifications(
     loaded: Loaded, text: str, file: str, state: Replicated
 ) -> Loaded:
@@ -359,6 +374,8 @@ def warn_ended_notifications(
         for old in state.configuration.resources
         if isinstance(old, Clone) and old.notify
         if isinstance(clone := new.top_of(old.name), Clone) and not clone.notify
+        if {e.agent for e in primitives_of(old)}
+        & {e.agent for e in primitives_of(clone)}
     )
     return _warn(loaded, messages, text, file, "check the agent's documentation first")
 

@@ -85,6 +85,7 @@ class AgentName:
 
 
 SCRIPT = AgentName("ocf", "clusterd", "Script")
+POSTGRESQL = AgentName("ocf", "clusterd", "PostgreSQL")
 ALERT = AgentName("ocf", "clusterd", "Alert")
 LINUX_HA_BRIDGE = AgentName("fence", "", "fence_legacy")
 """Pacemaker's fence agent that runs the Linux-HA plugin named by `plugin`."""

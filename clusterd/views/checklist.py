@@ -21,6 +21,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.certificates import days_text
 from clusterd.views.legacy_text import is_backup_request, old_operation
+from clusterd.views.replication import replication_advice
 from clusterd.views.self_reset import (
     hosts_without_reset,
     reset_obstacle,
@@ -45,6 +46,8 @@ def checklist_advice(
         cause, hint = reset_obstacle(state, hosts_without_reset(state, names))
         text = f"{abbreviate(names)} can run twice if a stop fails without quorum"
         yield "self-reset", (f"{text}: {cause}", hint)
+    for advice in replication_advice(state):
+        yield "replication", advice
     yield "stops", _stops(state)
     yield "alerts", _alerts(state)
     yield "backup", _backup(state, now_wall)

@@ -35,8 +35,8 @@ def metadata(name: str) -> etree._Element:
 def test_list_of_shipped_agents_is_complete() -> None:
     assert [
         *("Alert", "ApiService", "Check", "Container", "Dummy", "Filesystem"),
-        *("Galera", "HAProxy", "NovaRecovery", "Ping", "Process", "RabbitMQ"),
-        *("Script", "Stateful", "Tiebreaker", "VIP"),
+        *("Galera", "HAProxy", "NovaRecovery", "Ping", "PostgreSQL", "Process"),
+        *("RabbitMQ", "Script", "Stateful", "Tiebreaker", "VIP"),
     ] == NAMES
 
 
@@ -132,6 +132,7 @@ def test_every_default_is_a_valid_value(name: str, tmp_path: Path) -> None:
         "auth_url": "http://192.0.2.10:5000",
         "username": "recovery",
         "password": "secret",
+        **({"source": "n1", "members": "n1 n2"} if name == "PostgreSQL" else {}),
     }
     parameters = {
         parameter.get("name", ""): content.get("default") or ""
@@ -180,7 +181,7 @@ def test_shipped_agents_declare_their_release_class():
     declared = {name: metadata(name).findtext(path) for name in NAMES}
 
     processes = ["ApiService", "Container", "HAProxy", "NovaRecovery"]
-    processes += ["Process", "RabbitMQ"]
+    processes += ["PostgreSQL", "Process", "RabbitMQ"]
     assert {name: value for name, value in declared.items() if value} == {
         "VIP": "kernel",
         "Filesystem": "fence",

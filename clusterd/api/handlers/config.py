@@ -14,6 +14,7 @@ from clusterd.api.config_checks import (
     check_load_balancers,
     check_patterns,
     check_properties,
+    check_replication,
     check_script_paths,
     warn_ended_notifications,
     warn_large_main_plan,
@@ -418,6 +419,7 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_overridden_labels(checked, text, file, backend.state())
     checked = warn_ended_notifications(checked, text, file, backend.state())
     checked = warn_two_nodes(checked, text, file, backend.state())
+    checked = check_replication(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
 
 

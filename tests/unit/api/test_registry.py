@@ -23,7 +23,7 @@ ROLES = {
         files file-show
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
-        login login-code logout relations
+        login login-code logout relations replication
         lbaas-list lbaas-show lbaas-stats lbaas-status provider-report
     """,
     Role.OPERATE: """
@@ -38,7 +38,7 @@ ROLES = {
         cluster-recover cluster-token cluster-tokens cluster-token-revoke
         config-apply confirm-off constraint-set facts node-convert node-reload
         fail fence fencing-test node-link node-remove rotate-keys secret-set secrets
-        node-address
+        node-address replication-set
         backup restore restore-confirm restore-upload
         target-role timing-set upgrade-finalize user-create user-remove users vote
         user-token user-tokens user-token-revoke

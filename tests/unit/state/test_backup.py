@@ -35,6 +35,7 @@ NOT_SAVED = {
     " unloaded_secrets excludes_format_3 takeovers tiebreaker excludes_format_4"
     " resets_by_default unique_id",
     Status: "history fail_counts moves rollouts removed promotions killed rejoins"
+    " replications"
     " preferred notifications",
     BalancerState: "revision version instances addresses writers reports removed"
     " cookie_key",

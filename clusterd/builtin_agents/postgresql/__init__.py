@@ -1,0 +1,1 @@
+"""Internals of the `PostgreSQL` agent. It runs only under clusterd's runner."""

@@ -1,0 +1,108 @@
+"""What lets the members replicate from each other: a role, its rules, and slots."""
+
+import base64
+import hashlib
+import hmac
+import os
+import stat
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from clusterd.builtin_agents.postgresql.instance import (
+    PORT,
+    ROLE,
+    Instance,
+    replica_name,
+)
+from clusterd.ocf.connection import resolve
+from clusterd.ocf.launch import write_secret
+from clusterd.ocf.safe_files import open_file, replace_file
+
+SLOTS = """(
+SELECT json_object_agg(slot_name, active OR restart_lsn IS NOT NULL
+    AND wal_status != 'lost' AND NOT (pg_is_in_recovery() AND xmin IS NOT NULL))
+FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '^clusterd_'
+)"""
+"""Selects whether each slot is usable. On a former primary, an old `xmin` would keep
+the new primary from vacuuming."""
+_ROLE = f"""
+SET log_statement = none;
+DO $$ BEGIN CREATE ROLE {ROLE}; EXCEPTION WHEN duplicate_object THEN END $$ \\;
+ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{{}}' \\;
+GRANT pg_monitor, pg_checkpoint TO {ROLE} \\;
+GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {ROLE} \\;
+GRANT EXECUTE ON FUNCTION pg_reload_conf(), pg_ls_dir(text, boolean, boolean),
+    pg_stat_file(text, boolean), pg_read_binary_file(text),
+    pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
+"""
+_RULE_MARK = "  # Managed by clusterd, for "
+_SCRAM_ROUNDS = 4096
+
+
+def write_passfile(instance: Instance, password: str) -> None:
+    """Store the password where the server and the agent's clients read it."""
+    escaped = password.replace("\\", "\\\\").replace(":", "\\:")
+    write_secret(instance.passfile, f"*:*:*:{ROLE}:{escaped}\n", instance.files.user)
+
+
+def update_role(instance: Instance, password: str) -> None:
+    """Create or correct the role on the primary. No log gets the plain password."""
+    salt = os.urandom(16)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _SCRAM_ROUNDS)
+    stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
+    parts = (salt, stored, hmac.digest(salted, b"Server Key", "sha256"))  # RFC 5803.
+    verifier = "SCRAM-SHA-256${}:{}${}:{}".format(
+        _SCRAM_ROUNDS, *(base64.b64encode(each).decode() for each in parts)
+    )
+    instance.sql(_ROLE.format(verifier))
+
+
+def update_rules(instance: Instance, path: str, *, resolves_all: bool) -> bool:
+    """Put a rule for each peer first in `pg_hba.conf`; tell whether that changed it.
+
+    A peer whose name does not resolve keeps its rules.
+    """
+    with open(path, "rb", opener=open_file) as file:
+        old, details = os.fsdecode(file.read()), os.fstat(file.fileno())
+    lines, rules = old.splitlines(keepends=True), []
+    for node in sorted(instance.peers):
+        known = [each for each in lines if each.endswith(f"{_RULE_MARK}{node}\n")]
+        rules += (
+            (_rules(instance, node) or known) if resolves_all or not known else known
+        )
+    new = "".join((*rules, *(each for each in lines if _RULE_MARK not in each)))
+    if new != old:
+        mode, ids = stat.S_IMODE(details.st_mode), (details.st_uid, details.st_gid)
+        replace_file(str(Path(path).resolve()), new, mode=mode, owner=ids, durable=True)
+    return new != old
+
+
+def _rules(instance: Instance, node: str) -> list[str]:
+    addresses: set[str] = set()
+    with suppress(TimeoutError):
+        found = resolve(instance.members[node].address, PORT, time.monotonic() + 1.0)
+        addresses = {str(each[0]) for _, each in found}
+    return [
+        f"host replication,postgres {ROLE} {each}/{128 if ':' in each else 32}"
+        f" scram-sha-256{_RULE_MARK}{node}\n"
+        for each in sorted(addresses)
+    ]
+
+
+def update_slots(instance: Instance, slots: Mapping[str, bool] | None) -> None:
+    """Keep a slot for each peer, also on a replica, which may be the next primary."""
+    wanted = set(map(replica_name, instance.peers))
+    usable = {name for name, is_usable in (slots or {}).items() if is_usable} & wanted
+    statements = [
+        "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots"  # noqa: S608  # PostgreSQL restricts the name.
+        f" WHERE slot_name = '{name}' AND NOT active;"
+        for name in set(slots or ()) - usable
+    ]
+    statements += [
+        f"SELECT pg_create_physical_replication_slot('{name}', true);"
+        for name in wanted - usable
+    ]
+    if statements:
+        instance.sql("".join(statements))

@@ -1,0 +1,294 @@
+"""Find a PostgreSQL installation, and use its programs and files as their owner."""
+
+import os
+import pwd
+import re
+import shutil
+import stat
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from clusterd.builtin_agents.postgresql.wal import Position, parse_lsn
+from clusterd.ocf.faults import BadArguments, Failed, NotInstalled
+from clusterd.ocf.launch import owner
+from clusterd.ocf.process import Process, identify, read_text
+from clusterd.ocf.which import SEARCH, find_program
+
+OLDEST_VERSION = 15
+MANAGED = "clusterd.managed"
+"""An empty file in a data directory that has been a primary or replica of the agent."""
+STANDBY = "standby.signal"
+UNFINISHED = 0o720
+"""The mode of the data directory during a repair. PostgreSQL refuses to start with it,
+and unlike a file, it is not removed by `pg_rewind`."""
+LIMITS = {
+    "max_connections": "max_connections",
+    "max_worker_processes": "max_worker_processes",
+    "max_wal_senders": "max_wal_senders",
+    "max_prepared_transactions": "max_prepared_xacts",
+    "max_locks_per_transaction": "max_locks_per_xact",
+}
+"""The settings that a replica needs at least as high as its primary, each with its name
+in the control file."""
+_DEBIAN = Path("/etc/postgresql")
+
+
+class NoResponse(Failed):
+    """A program has timed out."""
+
+
+class Control(NamedTuple):
+    """Fields of the control file."""
+
+    system: int
+    state: str
+    end: Position
+    """Just past the start of the last checkpoint, or the minimum recovery point."""
+    segment_size: int
+    page_size: int
+    limits: Mapping[str, int]
+
+
+class Installation(NamedTuple):
+    """The paths and the account of one server."""
+
+    datadir: str
+    config: str
+    bindir: str
+    user: str
+    log: str = ""
+    """The distribution's log file, if it has one."""
+
+    @property
+    def data(self) -> Path:
+        """The data directory."""
+        return Path(self.datadir)
+
+    @property
+    def server_arguments(self) -> list[str]:
+        """The options by which `postgres` finds its files."""
+        return ["-D", self.datadir, f"--config_file={self.config}"]
+
+    @property
+    def environment(self) -> dict[str, str]:
+        """The environment of PostgreSQL's programs."""
+        return {"HOME": pwd.getpwnam(self.user).pw_dir, "PATH": SEARCH}
+
+    def has(self, name: str) -> bool:
+        """Tell whether the data directory has this file."""
+        return (self.data / name).exists()
+
+    @property
+    def is_unfinished(self) -> bool:
+        """Whether a repair is running or was interrupted."""
+        return self.has(".") and stat.S_IMODE(self.data.stat().st_mode) == UNFINISHED
+
+    @property
+    def has_database(self) -> bool:
+        """Whether there is a database that a server could open."""
+        return self.has("PG_VERSION") and not self.is_unfinished
+
+    @contextmanager
+    def as_owner(self) -> Iterator[None]:
+        """Access files as the account, so that its symlinks gain it nothing."""
+        uid, gid = os.geteuid(), os.getegid()
+        _, *wanted = owner(self.user) or ("", uid, gid)
+        os.setegid(wanted[1])
+        os.seteuid(wanted[0])
+        try:
+            yield
+        finally:
+            os.seteuid(uid)
+            os.setegid(gid)
+
+    def write(self, name: str, text: str = "") -> None:
+        """Replace a file in the data directory, atomically and durably."""
+        path, partial = self.data / name, self.data / "clusterd.partial"
+        with self.as_owner():
+            if path.exists() and path.read_bytes() == os.fsencode(text):
+                return
+            partial.touch(mode=self.data.stat().st_mode & 0o640)
+            partial.write_bytes(os.fsencode(text))
+            sync(partial)
+            partial.rename(path)
+            sync(path.parent)
+
+    def read(self, name: str) -> str:
+        """Return a file in the data directory; empty if it does not exist."""
+        with self.as_owner(), suppress(FileNotFoundError):
+            return os.fsdecode((self.data / name).read_bytes())
+        return ""
+
+    def remove(self, name: str) -> None:
+        """Remove a file in the data directory, if it exists."""
+        with self.as_owner():
+            (self.data / name).unlink(missing_ok=True)
+
+    def spawn(self, program: str, *words: str) -> "subprocess.Popen[str]":
+        """Start one of PostgreSQL's programs, with three pipes."""
+        account = owner(self.user)
+        return subprocess.Popen(  # noqa: S603  # No shell.
+            [f"{self.bindir}/{program}", *words],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            errors="replace",
+            env=self.environment,
+            cwd="/",
+            user=account and account[1],
+            group=account and account[2],
+            extra_groups=account and os.getgrouplist(account[0], account[2]),
+        )
+
+    def run(
+        self, program: str, *words: str, text: str = "", seconds: float | None = None
+    ) -> str:
+        """Run a program with the input `text`, and return its output. Raises Failed."""
+        with self.spawn(program, *words) as process:
+            try:
+                output, errors = process.communicate(text, seconds)
+            except subprocess.TimeoutExpired:
+                process.kill()
+                raise NoResponse(f"no response within {seconds:g} s") from None
+        if process.returncode:
+            raise Failed(" ".join(errors.split())[-300:] or f"{program} failed")
+        return output.strip()
+
+    def setting(self, name: str) -> str:
+        """Return a setting from the configuration files. Raises Failed."""
+        return self.run("postgres", *self.server_arguments, "-C", name)
+
+    def control(self) -> Control:
+        """Read the control file. Raises Failed."""
+        lines = self.run("pg_controldata", self.datadir).splitlines()
+        fields = {k: v.strip() for k, _, v in (each.partition(":") for each in lines)}
+        checkpoint = Position(
+            int(fields["Latest checkpoint's TimeLineID"]),
+            parse_lsn(fields["Latest checkpoint location"]) + 1,
+        )
+        replayed = Position(
+            int(fields["Min recovery ending loc's timeline"]),
+            parse_lsn(fields["Minimum recovery ending location"]),
+        )
+        return Control(
+            system=int(fields["Database system identifier"]),
+            state=fields["Database cluster state"],
+            end=max(checkpoint, replayed),
+            segment_size=int(fields["Bytes per WAL segment"]),
+            page_size=int(fields["WAL block size"]),
+            limits={k: int(fields[f"{v} setting"]) for k, v in LIMITS.items()},
+        )
+
+    def has_wal_page(self, end: Position, control: Control) -> bool:
+        """Tell whether the last page of the WAL up to `end` has been written here."""
+        page = (end.lsn - 1) // control.page_size * control.page_size
+        number, offset = divmod(page & 0xFFFFFFFF, control.segment_size)
+        path = self.data / f"pg_wal/{end.timeline:08X}{page >> 32:08X}{number:08X}"
+        with self.as_owner(), suppress(FileNotFoundError), path.open("rb") as file:
+            file.seek(offset + 8)  # A page's header has its own address here.
+            return int.from_bytes(file.read(8), sys.byteorder) == page
+        return False
+
+    def lack_of_space(self) -> str:
+        """Say if a file system has no room for a WAL file of the default size."""
+        for path in (self.data, self.data / "pg_wal"):
+            if path.exists() and shutil.disk_usage(path).free < 16 << 20:
+                return f"the file system of {path} is full"
+        return ""
+
+    def processes(self) -> list[Process]:
+        """Return the server processes that work in the data directory, oldest first.
+
+        Each has its own session and overwrites its environment, so the SDK cannot find
+        them.
+        """
+        found = []
+        for each in Path("/proc").glob("[0-9]*"):
+            with suppress(OSError):
+                if is_server(int(each.name)) and self.data.samefile(each / "cwd"):
+                    found.append(identify(int(each.name)))
+        return sorted(filter(None, found), key=lambda each: (each.started, each.pid))
+
+
+def is_server(pid: int) -> bool:
+    """Tell whether a process runs PostgreSQL's server program."""
+    return read_text(f"/proc/{pid}/comm").strip() in ("postgres", "postmaster")
+
+
+def sync(path: Path) -> None:
+    """Write a file or a directory to disk."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
+
+
+def find_installation(
+    datadir: str, config: str, bindir: str, user: str
+) -> Installation:
+    """Complete the parameters that are empty. Raises NotInstalled or BadArguments."""
+    debian = {_data_directory(e): e for e in _DEBIAN.glob("*/*/postgresql.conf")}
+    debian.pop("", None)
+    datadir = os.path.realpath(
+        datadir
+        or (config and (_data_directory(Path(config)) or str(Path(config).parent)))
+        or _only_data_directory(list(debian))
+    )
+    version, log = read_text(f"{datadir}/PG_VERSION").strip(), ""
+    if known := debian.get(datadir):
+        version, name = known.parts[-3:-1]
+        log = f"/var/log/postgresql/postgresql-{version}-{name}.log"
+    if version and float(version) < OLDEST_VERSION:
+        raise NotInstalled(
+            f"{datadir} is of PostgreSQL {version}; the agent needs {OLDEST_VERSION} or"
+            " later"
+        )
+    bindir = bindir or _program_directory(version)
+    for program in ("postgres", "psql", "pg_controldata", "pg_rewind", "pg_basebackup"):
+        if find_program(f"{bindir}/{program}") is None:
+            raise NotInstalled(f"executable `{bindir}/{program}` not found")
+    owner(user)
+    config = config or str(known or f"{datadir}/postgresql.conf")
+    return Installation(datadir, config, bindir, user, log)
+
+
+def _data_directory(config: Path) -> str:
+    found = re.findall(r"(?m)^\s*data_directory\s*=?\s*'(.*?)'", read_text(str(config)))
+    return os.path.realpath(found[-1]) if found else ""
+
+
+def _only_data_directory(debian: list[str]) -> str:
+    home = Path("/var/lib/pgsql")
+    found = debian or [str(e) for e in (*home.glob("data"), *home.glob("*/data"))]
+    # The package of another major version creates another cluster.
+    found = [each for each in found if Path(each, MANAGED).exists()] or found
+    if not found:
+        raise NotInstalled(
+            "no PostgreSQL data directory found; install PostgreSQL, or set parameter"
+            " `datadir`"
+        )
+    if len(found) > 1:
+        raise BadArguments(
+            f"set parameter `datadir` to one of {', '.join(sorted(found))}"
+        )
+    return found[0]
+
+
+def _program_directory(version: str) -> str:
+    patterns = ("lib/postgresql/{}/bin", "pgsql-{}/bin", "lib/postgresql{}/bin")
+    found = [
+        str(program.parent)
+        for each in patterns
+        for program in Path("/usr").glob(f"{each.format(version or '*')}/postgres")
+    ]
+    if len(found) > 1:
+        raise BadArguments(f"set parameter `bindir` to one of {', '.join(found)}")
+    program = find_program(f"{found[0]}/postgres" if found else "postgres")
+    if program is None:
+        raise NotInstalled("executable `postgres` not found; set parameter `bindir`")
+    return str(Path(program).resolve().parent)

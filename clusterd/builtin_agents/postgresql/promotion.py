@@ -1,0 +1,235 @@
+"""Promote the local instance, with every acknowledged commit."""
+
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+
+from clusterd.builtin_agents.postgresql.access import update_role, update_slots
+from clusterd.builtin_agents.postgresql.election import Report, first_primary
+from clusterd.builtin_agents.postgresql.installation import MANAGED, STANDBY
+from clusterd.builtin_agents.postgresql.instance import (
+    Identity,
+    Instance,
+    in_parallel,
+    poll,
+)
+from clusterd.builtin_agents.postgresql.primary import update_replicas
+from clusterd.builtin_agents.postgresql.replica import low_limits
+from clusterd.builtin_agents.postgresql.server import (
+    is_ready,
+    last_error,
+    running_server,
+    start_server,
+)
+from clusterd.builtin_agents.postgresql.settings import (
+    alter_system,
+    redirected,
+    replica_settings,
+)
+from clusterd.builtin_agents.postgresql.status import read_status
+from clusterd.builtin_agents.postgresql.wal import Lineage
+from clusterd.ocf.board import Board
+from clusterd.ocf.cluster_tool import require_tool
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.journal import log_info
+from clusterd.ocf.replication import Record, read_record, store_record
+
+TOPIC = "postgresql"
+_ELECTION_SECONDS = 20.0
+"""After this, the promotion fails, and the cluster tries another instance."""
+_REPLICA_SECONDS = 2.0
+
+
+def update_score(instance: Instance, record: Record) -> str:
+    """Offer the instance for a promotion if it has the database. Raises Failed.
+
+    Return why there is no first primary yet. Later ones are restricted by the record.
+    """
+    files = instance.files
+    if not record.revision:
+        if not instance.recall("score"):  # `pgsqlms` leaves a permanent one.
+            require_tool("crm_attribute", "-p", "-l", "forever", "-D")
+        node, why = _elect_first_primary(instance)
+        instance.set_score(is_eligible=node == instance.node)
+        return why
+    if (board := Board(instance.call, TOPIC)).told:
+        board.withdraw()
+    if instance.recall("score") != "True" or instance.call.is_probe:
+        is_known = files.has(MANAGED) or record.primary == instance.node
+        instance.set_score(is_eligible=is_known and _has_database(instance, record))
+    return ""
+
+
+def _has_database(instance: Instance, record: Record) -> bool:
+    files, system = instance.files, Lineage.parse(record.data).system
+    return files.has_database and system in (0, files.control().system)
+
+
+def _elect_first_primary(instance: Instance) -> tuple[str, str]:
+    files, board, report = instance.files, Board(instance.call, TOPIC), Report()
+    if files.has_database:
+        control = files.control()
+        end = control.end
+        if files.has(STANDBY):
+            if not is_ready(instance) or not (own := instance.identify()).is_exact:
+                return "", "the server is still reading its WAL"
+            end = own.position
+        report = Report(control.system, *end, files.has(STANDBY), files.has(MANAGED))
+    board.tell(str(report))
+    reports = {node: Report.parse(text) for node, text in board.read().items()}
+    return first_primary(instance.options.source, instance.members, reports)
+
+
+def promote(instance: Instance, password: str) -> None:
+    """Run a primary. It acknowledges commits only once the record names it."""
+    record, files = read_record(), instance.files
+    if not _has_database(instance, record):
+        raise Failed(f"{files.data} does not have the cluster's database")
+    if not record.revision:
+        record = _first_record(instance)
+    is_primary = record.primary == instance.node and not files.has(STANDBY)
+    replicas = instance.replicas(record)[0] if is_primary else {}
+    if not (is_primary and _can_continue_timeline(instance, record, replicas)):
+        record, replicas = _promote_replica(instance, record)
+    elif running_server(instance.call) is None:
+        start_server(instance, None)
+    instance.remember("samples", "")
+    update_slots(instance, read_status(instance).slots)
+    endpoint = instance.endpoint(instance.node)
+    # Their own monitors would do this too, but later.
+    in_parallel(
+        lambda node: alter_system(
+            instance, redirected(replicas[node].conninfo, endpoint), node
+        ),
+        replicas,
+    )
+    update_role(instance, password)
+
+    def has_replicas() -> bool:
+        streaming = read_status(instance).streaming(instance)
+        return bool(streaming) and replicas.keys() <= streaming.keys()
+
+    if instance.peers & record.available:
+        poll(has_replicas, _REPLICA_SECONDS)
+    update_replicas(instance, record, read_status(instance))
+
+
+def _first_record(instance: Instance) -> Record:
+    node, why = _elect_first_primary(instance)
+    if node != instance.node:
+        raise Failed(why or f"{node} has newer data")
+    own = Report.parse(Board(instance.call, TOPIC).told)
+    lineage = Lineage(own.system, own.timeline, own.timeline + own.is_standby)
+    store_record(Record(primary=instance.node, data=str(lineage)))
+    return read_record()
+
+
+def _can_continue_timeline(
+    instance: Instance, record: Record, replicas: Mapping[str, Identity]
+) -> bool:
+    """Tell whether the last primary's data is as it left it, and has no successor.
+
+    A replica can be ahead of it if its disk was restored, or has lost writes.
+    """
+    files = instance.files
+    control = files.control()
+    return control.end.timeline == Lineage.parse(record.data).timeline and all(
+        each.position <= control.end or files.has_wal_page(each.position, control)
+        for each in replicas.values()
+    )
+
+
+def _promote_replica(
+    instance: Instance, record: Record
+) -> tuple[Record, dict[str, Identity]]:
+    files = instance.files
+    if running_server(instance.call) is None or not files.has(STANDBY):
+        start_server(instance, "")
+    own, replicas = _catch_up(instance, record)
+    lineage, current = Lineage.parse(record.data), own.position.timeline
+    known = (int(each.stem, 16) for each in files.data.glob("pg_wal/????????.history"))
+    timeline = max(lineage.timeline, current, *known) + 1
+    lineage = lineage._replace(timeline=timeline)
+    if not record.is_covered_by(frozenset((instance.node, *replicas))):
+        lineage = lineage._replace(complete_from=timeline)
+    record = store_record(replace(record, data=str(lineage)))
+    # PostgreSQL takes the first number without a history file. If two servers took the
+    # same, neither replication nor `pg_rewind` would notice that they have diverged.
+    for skipped in range(current + 1, timeline):
+        if not files.has(name := f"pg_wal/{skipped:08X}.history"):
+            files.write(name, "# Reserved by another server.\n")
+    instance.sql("SELECT pg_promote(false)")
+
+    def has_ended_recovery() -> bool:
+        _require_server(instance)
+        return not files.has(STANDBY) and not read_status(instance).is_standby
+
+    poll(has_ended_recovery, instance.call.remaining(reserve=2.0))
+    own = instance.identify()  # The history files in an archive can raise the timeline.
+    if own.is_standby or own.position.timeline < timeline:
+        raise Failed(f"the server has not begun timeline {timeline}")
+    new = replace(
+        record,
+        primary=instance.node,
+        synchronous=frozenset(),
+        copies=1,
+        data=str(lineage._replace(timeline=own.position.timeline)),
+    )
+    return store_record(new), replicas
+
+
+def _require_server(instance: Instance) -> None:
+    if running_server(instance.call) is None:
+        raise Failed(f"the server has exited{last_error(instance)}")
+
+
+def _catch_up(
+    instance: Instance, record: Record
+) -> tuple[Identity, dict[str, Identity]]:
+    """Stream from the most advanced synchronous replica until none is ahead.
+
+    The former primary no longer runs, so no replica acknowledges anything meanwhile.
+    """
+    source, replayed = "", 0
+    deadline = time.monotonic() + _ELECTION_SECONDS
+    while True:
+        _require_server(instance)
+        why = "the server is still reading its WAL"
+        if is_ready(instance):
+            status = read_status(instance)
+            if low_limits(instance, status):
+                start_server(instance, source := "")
+            elif status.is_paused:
+                instance.sql("SELECT pg_wal_replay_resume()")
+            replicas, errors = instance.replicas(record)
+            own = instance.identify()
+            compared = replicas.keys() & {record.primary, *record.synchronous}
+            ahead = [
+                each for each in compared if replicas[each].position > own.position
+            ]
+            if not own.is_exact:
+                if replayed != (replayed := status.lsn):
+                    deadline = time.monotonic() + _ELECTION_SECONDS
+            elif ahead:
+                _, best = max((replicas[each].position, each) for each in ahead)
+                why = f"the replica on {best} has more WAL"
+                if best != source:
+                    log_info(f"catching up before the promotion: {why}")
+                    settings = replica_settings(instance, source := best)
+                    alter_system(instance, settings | {"primary_slot_name": ""})
+            elif not (why := _uncovered(instance, record, compared, errors)):
+                return own, replicas
+        if time.monotonic() > deadline or not instance.call.remaining(reserve=2.0):
+            raise Failed(why)
+        time.sleep(0.05)
+
+
+def _uncovered(
+    instance: Instance, record: Record, compared: set[str], errors: Mapping[str, str]
+) -> str:
+    """Say which server may have commits that the compared ones lack."""
+    servers = frozenset((instance.node, *compared))
+    if instance.node in record.forced or record.is_covered_by(servers):
+        return ""
+    node = min(record.synchronous - servers, default=record.primary)
+    return f"{node} may have more commits: {errors.get(node, 'it is not available')}"

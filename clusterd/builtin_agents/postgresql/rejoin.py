@@ -1,0 +1,245 @@
+"""Make the local data that of a replica, and then execute the server.
+
+This is the instance's main process until then, so a copy needs no operation timeout,
+and a stop or a lost lease ends it. A former primary waits here without a server.
+"""
+
+import json
+import os
+import re
+import shutil
+import stat
+import time
+from contextlib import suppress
+from typing import NoReturn
+
+from clusterd.builtin_agents.postgresql.installation import (
+    MANAGED,
+    STANDBY,
+    UNFINISHED,
+    Installation,
+    sync,
+)
+from clusterd.builtin_agents.postgresql.instance import (
+    Instance,
+    Options,
+    Upstream,
+    replica_name,
+)
+from clusterd.builtin_agents.postgresql.server import (
+    prepare_start,
+    require_stopped,
+    saved_installation,
+)
+from clusterd.builtin_agents.postgresql.settings import AUTO_CONF, stored_standby_names
+from clusterd.builtin_agents.postgresql.wal import (
+    Lineage,
+    LocalData,
+    Obstacle,
+    Repair,
+    choose_repair,
+)
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.journal import log_info, log_warning
+from clusterd.ocf.launch import make_folder, owner
+from clusterd.ocf.process import markers, read_text
+from clusterd.ocf.replication import Record, read_record
+from clusterd.ocf.safe_files import rename_entry
+
+_CONFIGURATION = ("postgresql.conf", AUTO_CONF, "pg_hba.conf", "pg_ident.conf")
+_CHECKPOINT_SECONDS = 3600.0
+
+
+def main() -> NoReturn:
+    """Try until the server can start. The monitor reports why it cannot yet."""
+    call, began, pause = Call("start", os.environ), time.monotonic(), 1.0
+    files = saved_installation(call)
+    assert files is not None, "the agent has saved it"
+    while True:
+        options = Options(**json.loads(read_text(call.file("options"))))
+        instance, upstream = Instance(call, options, files), None
+        try:
+            record = read_record()
+            upstream = _upstream_if_needed(instance, record)
+            if upstream is not None:
+                _repair(instance, record, upstream)
+            _execute_replica(instance, record, upstream)
+        except (Failed, OSError) as error:
+            instance.remember("progress", str(error))
+        if upstream is None:  # In a switchover, commits may be waiting for this server.
+            time.sleep(min(1.0, 0.05 + (time.monotonic() - began) / 20))
+        else:
+            time.sleep(pause := min(2 * pause, 60.0))
+
+
+def _upstream_if_needed(instance: Instance, record: Record) -> Upstream | None:
+    """Ask the primary. A replica also starts without one, because it may be elected."""
+    files = instance.files
+    try:
+        return instance.upstream(record)
+    except Failed:
+        if not files.has_database or not files.has(STANDBY):
+            raise
+        if Lineage.parse(record.data).system not in (0, files.control().system):
+            raise
+        return None
+
+
+def _execute_replica(
+    instance: Instance, record: Record, upstream: Upstream | None
+) -> NoReturn:
+    limits = [] if upstream is None else [upstream.limits]
+    command = prepare_start(instance, record.primary, *limits)
+    if record.revision:
+        with suppress(Failed):  # The monitor repeats it.
+            instance.set_score(is_eligible=True)
+    for name in ("progress", "obstacle", "stuck"):
+        instance.remember(name, "")
+    environment = instance.files.environment | markers(instance.call)
+    if account := owner(instance.files.user):
+        os.initgroups(account[0], account[2])
+        os.setgid(account[2])
+        os.setuid(account[1])
+    os.execve(command[0], command, environment)  # noqa: S606  # No shell, on purpose.
+
+
+def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
+    files = instance.files
+    if (repair := _needed_repair(instance, record, upstream)) is Repair.NONE:
+        return
+    require_stopped(files)
+    _require_mounted(files)
+    if not files.is_unfinished and (lack := files.lack_of_space()):
+        raise Failed(lack)
+    instance.set_score(is_eligible=False)
+    # Both tools would replace this node's configuration by the primary's.
+    own = {
+        e: files.read(e) for e in _CONFIGURATION if files.has(MANAGED) and files.has(e)
+    }
+    if repair is not Repair.REWIND or not _rewind(instance, record.primary):
+        _require_one_directory(files)
+        instance.upstream(record)  # Delete nothing if the primary has gone meanwhile.
+        if repair is Repair.KEEP_AND_COPY:
+            _keep(files)
+        _copy(instance, record.primary)
+    for name, text in own.items():
+        files.write(name, text)
+    files.write(STANDBY)
+    instance.remember("obstacle", "")
+    has_group_access = (files.data / "PG_VERSION").stat().st_mode & stat.S_IRGRP
+    _set_mode(files, 0o750 if has_group_access else 0o700)
+
+
+def _needed_repair(instance: Instance, record: Record, upstream: Upstream) -> Repair:
+    files = instance.files
+    if files.is_unfinished or not any(files.data.glob("*")):
+        return Repair.COPY
+    if not files.has_database:
+        raise Failed(f"{files.data} is not empty, but has no database; move it away")
+    control = files.control()
+    data = LocalData(
+        system=control.system,
+        end=control.end,
+        is_standby=files.has(STANDBY),
+        is_shut_down=control.state == "shut down",
+        is_managed=files.has(MANAGED),
+        wrote_alone=stored_standby_names(instance) == "",
+    )
+    obstacle = Obstacle.__members__.get(instance.recall("obstacle"))
+    return choose_repair(data, Lineage.parse(record.data), upstream.ends, obstacle)
+
+
+def _require_mounted(files: Installation) -> None:
+    def mount_points(table: str) -> set[str]:
+        lines = (
+            each.partition("#")[0].split() for each in read_text(table).split("\n")
+        )
+        return {os.path.realpath(words[1]) for words in lines if len(words) > 2}
+
+    for each in mount_points("/etc/fstab") - mount_points("/proc/self/mounts") - {"/"}:
+        if files.data.is_relative_to(each):
+            raise Failed(f"{each} is in /etc/fstab, but is not mounted")
+
+
+def _require_one_directory(files: Installation) -> None:
+    wal = files.data / "pg_wal"
+    if wal.is_symlink() or wal.is_mount() or any(files.data.glob("pg_tblspc/*")):
+        raise Failed(
+            "it needs a new copy, but has tablespaces or a separate WAL directory; copy"
+            " it by hand with pg_basebackup"
+        )
+
+
+def _set_mode(files: Installation, mode: int) -> None:
+    with files.as_owner():
+        files.data.chmod(mode)
+        sync(files.data)
+
+
+def _keep(files: Installation) -> None:
+    name = f"{files.data.name}.{time.strftime('%Y%m%dT%H%M%S')}"
+    try:
+        rename_entry(files.datadir, name)
+    except OSError as error:
+        raise Failed(
+            f"{files.data} may have data that the primary lacks, and cannot be renamed"
+            f" ({error.strerror}); move its contents away"
+        ) from None
+    log_warning(f"the former data is kept in {files.data.with_name(name)}")
+
+
+def _rewind(instance: Instance, primary: str) -> bool:
+    """Undo the changes that the primary lacks; tell whether that has succeeded."""
+    files, activity = instance.files, f"rewinding the data to that of {primary}"
+    instance.remember("progress", activity)
+    # Until its first checkpoint, a new primary's control file has the former timeline.
+    instance.sql("CHECKPOINT", primary, seconds=_CHECKPOINT_SECONDS)
+    files.setting("port")  # A mistake in the configuration is no reason for a copy.
+    try:
+        if files.control().state != "shut down":
+            files.remove(STANDBY)
+            # Crash recovery. The rewind needs the WAL before it.
+            options = ("--wal_keep_size=1024TB", "--wal_log_hints=on", "template1")
+            files.run("postgres", "--single", *files.server_arguments, *options)
+        _set_mode(files, UNFINISHED)
+        source = f"--source-server={instance.conninfo(primary)}"
+        _transfer(instance, activity, "pg_rewind", "--no-ensure-shutdown", source)
+    except Failed as error:
+        log_warning(f"cannot rewind the data: {error}")
+        return False
+    return files.has("backup_label")  # Otherwise it has not found the divergence.
+
+
+def _copy(instance: Instance, primary: str) -> None:
+    files = instance.files
+    make_folder(files.datadir, files.user)
+    _set_mode(files, UNFINISHED)
+    with files.as_owner():
+        for each in list(files.data.iterdir()):
+            if each.is_dir() and not each.is_symlink():
+                shutil.rmtree(each)
+            else:
+                each.unlink()
+    _transfer(
+        instance,
+        f"copying the database from {primary}",
+        *("pg_basebackup", "--no-password", "--no-manifest", "--checkpoint=fast"),
+        f"--dbname={instance.conninfo(primary)}",
+        f"--slot={replica_name(instance.node)}",
+    )
+
+
+def _transfer(instance: Instance, activity: str, program: str, *words: str) -> None:
+    """Run a program that writes the data directory, and publish its progress."""
+    files, errors = instance.files, ""
+    log_info(activity)
+    instance.remember("progress", activity)
+    with files.spawn(program, "--progress", "-D", files.datadir, *words) as process:
+        for line in process.stderr or ():
+            if found := re.search(r"kB \((\d+)%\)", line):
+                instance.remember("progress", f"{activity}: {found[1]} %")
+            else:
+                errors = f"{errors} {line.strip()}"[-300:]
+    if process.returncode:
+        raise Failed(f"{activity} failed:{errors}")

@@ -1,0 +1,225 @@
+"""Start and stop the instance's main process.
+
+That is PostgreSQL, or the process of `rejoin`, which later executes PostgreSQL.
+"""
+
+import json
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+
+import clusterd
+from clusterd.builtin_agents.postgresql.access import update_rules
+from clusterd.builtin_agents.postgresql.installation import (
+    MANAGED,
+    STANDBY,
+    Installation,
+    is_server,
+)
+from clusterd.builtin_agents.postgresql.instance import Instance, poll
+from clusterd.builtin_agents.postgresql.settings import (
+    replica_settings,
+    server_command,
+    write_settings,
+)
+from clusterd.host.interpreter import module_command
+from clusterd.ocf.call import META, Call
+from clusterd.ocf.command import run_command
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.journal import log_info
+from clusterd.ocf.process import Process, last_with, read_text, recall
+from clusterd.ocf.safe_files import open_file, replace_file
+from clusterd.ocf.service import Service
+from clusterd.ocf.termination import kill_all, resume, send_signal
+
+_PASSED_ON = (
+    *("OCF_RESOURCE_INSTANCE", f"{META}on_node"),
+    *("HA_RSCTMP", "HA_SBIN_DIR", "CLUSTERD_SOCKET"),
+)
+_SENDER_SECONDS, _ARCHIVER_SECONDS = 2.0, 8.0
+"""How long a shutdown waits for slow replicas, and then for the WAL archiver."""
+
+
+def save_parameters(instance: Instance) -> None:
+    """Store the parameters for `rejoin`, and the paths for later actions."""
+    instance.remember("options", json.dumps(instance.options._asdict()))
+    instance.remember("paths", json.dumps(instance.files._asdict()))
+
+
+def saved_installation(call: Call) -> Installation | None:
+    """Return the paths with which the instance was started."""
+    text = read_text(call.file("paths"))
+    return Installation(**json.loads(text)) if text else None
+
+
+def running_server(call: Call) -> Process | None:
+    """Return the main process, if that is PostgreSQL."""
+    process = Service(call).process()
+    return process if process is not None and is_server(process.pid) else None
+
+
+def is_ready(instance: Instance) -> bool:
+    """Tell whether the server has announced that it accepts connections."""
+    return instance.files.read("postmaster.pid").split()[-1:] == ["ready"]
+
+
+def is_responding(instance: Instance) -> bool:
+    """Tell whether a server that has refused a query is likely to serve again.
+
+    It may be in crash recovery, have too many clients, or refuse only the agent.
+    """
+    state = instance.files.read("postmaster.pid").split()[-1:]
+    if state != ["ready"]:
+        return state != ["stopping"]
+    with instance.files.spawn("pg_isready", "-qd", instance.conninfo()) as process:
+        return process.wait() in (0, 1)
+
+
+def prepare_start(
+    instance: Instance, source: str | None, *limits: Mapping[str, int]
+) -> list[str]:
+    """Prepare the files for a replica of `source`, or for None a primary.
+
+    Return the command line. The server acknowledges no commit yet.
+    """
+    files = instance.files
+    require_stopped(files)
+    if source is not None:
+        control = files.control()
+        limits = (*limits, control.limits)
+        files.write(STANDBY)
+        _remove_unreached_timelines(files, control.end.timeline)
+    command = server_command(instance, *limits)
+    write_settings(instance, replica_settings(instance, source or ""))
+    files.write(MANAGED)
+    update_rules(instance, files.setting("hba_file"), resolves_all=True)
+    return command
+
+
+def require_stopped(files: Installation) -> None:
+    """Raise Failed if a server uses the data; otherwise remove a stale pid file."""
+    if files.processes():
+        raise Failed("PostgreSQL was started outside the cluster")
+    files.remove("postmaster.pid")
+
+
+def _remove_unreached_timelines(files: Installation, current: int) -> None:
+    """Remove the history files that would keep a diverged replica from starting."""
+    names = [each.name for each in (files.data / "pg_wal").iterdir()]
+    used = (int(each[:8], 16) for each in names if re.fullmatch("[0-9A-F]{24}", each))
+    reached = max((current, *used))
+    for each in names:
+        if re.fullmatch(r"[0-9A-F]{8}\.history", each) and int(each[:8], 16) > reached:
+            files.remove(f"pg_wal/{each}")
+
+
+def start_server(instance: Instance, source: str | None) -> None:
+    """Replace the main process by a server, and wait until that is ready."""
+    files = instance.files
+    stop_server(instance.call, files)
+    Service(instance.call).start(
+        prepare_start(instance, source),
+        is_ready=lambda: "" if is_ready(instance) else "it is still in recovery",
+        environment=files.environment,
+        user=files.user,
+        log=_log(files),
+    )
+
+
+def start_rejoin(instance: Instance) -> None:
+    """Replace the main process by one that starts a replica as soon as it can."""
+    call = instance.call
+    stop_server(call, instance.files)
+    instance.remember("progress", "")
+    environment = {k: v for k, v in call.environment.items() if k in _PASSED_ON}
+    Service(call).start(
+        module_command("clusterd.builtin_agents.postgresql"),
+        is_ready=lambda: "",
+        environment=environment
+        | {"PYTHONPATH": str(Path(clusterd.__path__[0]).parent)},
+        log=_log(instance.files),
+    )
+
+
+def _log(files: Installation) -> str:
+    with files.as_owner(), suppress(OSError):  # Debian's tools expect this owner.
+        if files.log:
+            Path(files.log).touch(mode=0o640)
+    return files.log
+
+
+def last_error(instance: Instance) -> str:
+    """Return the fatal error at the end of the server's log, as a message suffix."""
+    path = instance.files.log or Service(instance.call).log
+    with suppress(OSError), open(path, "rb", opener=open_file) as file:
+        file.seek(max(0, file.seek(0, 2) - 1000))
+        found = re.findall(
+            "(?:FATAL|PANIC): +(.*)", file.read().decode(errors="replace")
+        )
+        return f"; last error in {path}: {found[-1]}" if found else ""
+    return ""
+
+
+def stop_server(call: Call, files: Installation) -> None:
+    """End the main process and any server on the data directory. Raises Failed."""
+    main, service = recall(call), Service(call)
+    if running_server(call) is None:
+        service.stop(polite=(), kill_after=0.0)
+    first = files.read("postmaster.pid").partition("\n")[0]
+    processes = files.processes()
+    resume(processes)
+    for each in processes:
+        if str(each.pid) == first:
+            _shut_down(call, files, each)
+    kill_all(files.processes(), call)
+    service.stop(polite=(), kill_after=0.0)
+    if main is not None:  # PostgreSQL takes a zombie for the owner of its lock files.
+        poll(lambda: last_with(main.pid) is None, 1.0)
+
+
+def _shut_down(call: Call, files: Installation, postmaster: Process) -> None:
+    def has_exited() -> bool:
+        return not postmaster.is_alive
+
+    def has_checkpointed() -> bool:
+        with suppress(Failed):
+            return has_exited() or files.control().state.startswith("shut down")
+        return True
+
+    if unit := _unit_of(postmaster):  # Its stop command would hit the next server.
+        run_command(["systemctl", "stop", unit], call.remaining() / 2)
+    send_signal(postmaster, "INT")
+    poll(has_checkpointed, call.remaining() * 0.7)
+    if poll(has_exited, min(_SENDER_SECONDS, call.remaining() / 4)):
+        return
+    for each in files.processes():
+        if " walsender " in read_text(f"/proc/{each.pid}/cmdline"):
+            send_signal(each, "TERM")
+    if not poll(has_exited, min(_ARCHIVER_SECONDS, call.remaining() / 4)):
+        send_signal(postmaster, "QUIT")
+        poll(has_exited, min(1.0, call.remaining() / 4))
+
+
+def _unit_of(process: Process) -> str:
+    cgroup = read_text(f"/proc/{process.pid}/cgroup")
+    found = re.search(r"/(postgresql[^/\n]*\.service)$", cgroup, re.MULTILINE)
+    return found[1] if found else ""
+
+
+def disable_start_at_boot(call: Call, files: Installation) -> None:
+    """Keep the distribution's service from starting this server."""
+    debian, command = Path(files.config).with_name("start.conf"), []
+    text = read_text(str(debian))
+    if (manual := re.sub(r"(?m)^\s*auto\b", "manual", text)) != text:
+        details = debian.stat()
+        ids = (details.st_uid, details.st_gid)
+        replace_file(str(debian), manual, mode=0o644, owner=ids, durable=True)
+        command = ["daemon-reload"]
+    elif not text and (unit := next(map(_unit_of, files.processes()), "")):
+        command = ["disable", unit]
+    if command and Path("/run/systemd/system").exists():
+        log_info("disabling the distribution's start of PostgreSQL at boot")
+        result = run_command(["systemctl", *command], call.remaining() / 2)
+        if result.status:
+            raise Failed(f"`systemctl {' '.join(command)}` failed: {result.output}")

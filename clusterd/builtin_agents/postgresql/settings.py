@@ -1,0 +1,110 @@
+"""The server settings that the agent owns, and the server's command line.
+
+The replication settings are in `postgresql.auto.conf`. It overrides every other file,
+and also keeps a server that was started by hand from committing alone.
+"""
+
+import re
+import shutil
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from clusterd.builtin_agents.postgresql.installation import LIMITS
+from clusterd.builtin_agents.postgresql.instance import (
+    PORT,
+    Instance,
+    in_parallel,
+    replica_name,
+)
+from clusterd.ocf.faults import Failed
+
+AUTO_CONF = "postgresql.auto.conf"
+STANDBY_NAMES = "synchronous_standby_names"
+NOBODY = '"clusterd: not promoted"'
+"""A value of `synchronous_standby_names` with which no commit is acknowledged."""
+_NO_PRIMARY = "host=/no-primary port=1"
+"""A replica reports that it has read all its WAL only once it tries to connect."""
+
+
+def standby_names(nodes: Iterable[str]) -> str:
+    """Return the setting with which any one of the nodes acknowledges a commit."""
+    names = ", ".join(sorted(map(replica_name, nodes)))
+    return names and f"ANY 1 ({names})"
+
+
+def replica_settings(instance: Instance, source: str) -> dict[str, str]:
+    """Return the settings of a server that follows `source`, if that is a peer."""
+    name = replica_name(instance.node)
+    where = instance.endpoint(source) if source in instance.peers else _NO_PRIMARY
+    return {
+        "primary_conninfo": f"{instance.login} application_name={name} {where}",
+        "primary_slot_name": name,
+        STANDBY_NAMES: NOBODY,
+    }
+
+
+def redirected(conninfo: str, endpoint: str) -> dict[str, str]:
+    """Return the setting with which a peer follows another `endpoint`."""
+    return {"primary_conninfo": f"{conninfo.rpartition(' host=')[0]} {endpoint}"}
+
+
+def alter_system(instance: Instance, values: Mapping[str, str], node: str = "") -> None:
+    """Change settings of a running server, which loads them soon. Raises Failed."""
+    changes = (f"ALTER SYSTEM SET {k} = {_quoted(v)};" for k, v in values.items())
+    instance.sql(f"{''.join(changes)} SELECT pg_reload_conf()", node)
+
+
+def write_settings(instance: Instance, values: Mapping[str, str]) -> None:
+    """Change settings of the stopped server."""
+    lines = instance.files.read(AUTO_CONF).splitlines()
+    kept = [each for each in lines if each.partition("=")[0].strip() not in values]
+    added = (f"{name} = {_quoted(value)}" for name, value in values.items())
+    instance.files.write(AUTO_CONF, "\n".join((*kept, *added, "")))
+
+
+def stored_standby_names(instance: Instance) -> str | None:
+    """Return the value that the server gets at its next reload; None if it is unset."""
+    found = re.findall(
+        f"(?m)^{STANDBY_NAMES} = '(.*)'$", instance.files.read(AUTO_CONF)
+    )
+    return found[-1] if found else None
+
+
+def server_command(instance: Instance, *limits: Mapping[str, int]) -> list[str]:
+    """Return the command line, with at least these `limits`. Raises Failed."""
+    files, port = instance.files, instance.members[instance.node].port
+    wal_megabytes = shutil.disk_usage(files.data / "pg_wal").total >> 20
+    replaced_defaults = {
+        "listen_addresses": ("localhost", "*"),
+        "max_slot_wal_keep_size": ("-1", f"{wal_megabytes // 10}MB"),
+        "wal_retrieve_retry_interval": ("5000", "500ms"),
+    }
+    names = [*replaced_defaults, "port", "wal_level", "data_directory"]
+    found, errors = in_parallel(files.setting, [*names, *(LIMITS if limits else ())])
+    for error in errors.values():
+        raise Failed(error)
+    if found["wal_level"] == "minimal":
+        raise Failed("replication needs `wal_level = replica` or `logical`")
+    if Path(found["data_directory"]).resolve() != files.data:
+        raise Failed(f"{files.config} has a `data_directory` other than {files.data}")
+    if not port and found["port"] != str(PORT):
+        raise Failed(
+            f"PostgreSQL is configured for port {found['port']}; put that in parameter"
+            f" `members`, as in {instance.node}=ADDRESS:{found['port']}"
+        )
+    values = {
+        "port": str(port or PORT),
+        "hot_standby": "on",
+        "wal_log_hints": "on",
+        "recovery_target_timeline": "latest",
+        **{k: new for k, (old, new) in replaced_defaults.items() if found[k] == old},
+    }
+    for name in LIMITS if limits else ():
+        if (needed := max(each[name] for each in limits)) > int(found[name]):
+            values[name] = str(needed)
+    options = (f"--{name}={value}" for name, value in values.items())
+    return [f"{files.bindir}/postgres", *files.server_arguments, *options]
+
+
+def _quoted(value: str) -> str:
+    return "'" + value.replace("'", "''") + "'"

@@ -1,0 +1,62 @@
+"""The one query by which a monitor learns the state of the local server."""
+
+from typing import NamedTuple
+
+from clusterd.builtin_agents.postgresql.access import SLOTS
+from clusterd.builtin_agents.postgresql.instance import Instance, replica_name
+
+_QUERY = f"""
+SELECT json_build_object(
+    'is_standby', pg_is_in_recovery(),
+    'lsn', CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()
+        ELSE pg_current_wal_flush_lsn() END - '0/0',
+    'is_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+    'receiver', (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+    'senders', (SELECT json_agg(json_build_array(application_name, state, sync_priority,
+            coalesce(flush_lsn - '0/0', 0), coalesce(replay_lsn - '0/0', 0)))
+        FROM pg_stat_replication),
+    'slots', {SLOTS},
+    'settings', (SELECT json_object_agg(name, reset_val) FROM pg_settings
+        WHERE name ~ '^(max|primary|synchronous|hba)_'))
+"""  # noqa: S608  # Only constants.
+
+
+class Sender(NamedTuple):
+    """A row of `pg_stat_replication`."""
+
+    name: str
+    state: str
+    priority: int
+    """Above 0 if its client may acknowledge commits."""
+    flushed: int
+    replayed: int
+
+
+class ServerStatus(NamedTuple):
+    """The result of the query."""
+
+    is_standby: bool
+    lsn: int
+    """What a primary has flushed, or a replica has replayed."""
+    is_paused: bool | None
+    receiver: int | None
+    """The process that is streaming from the primary."""
+    senders: list[Sender]
+    slots: dict[str, bool] | None
+    settings: dict[str, str]
+
+    def streaming(self, instance: Instance) -> dict[str, Sender]:
+        """Return the peers that have caught up since they connected."""
+        nodes = {replica_name(each): each for each in instance.peers}
+        return {
+            nodes[each.name]: each
+            for each in self.senders
+            if each.name in nodes and each.state == "streaming" and each.flushed
+        }
+
+
+def read_status(instance: Instance) -> ServerStatus:
+    """Query the local server. Raises Failed."""
+    found = instance.query(_QUERY)
+    found["senders"] = [Sender(*each) for each in found["senders"] or ()]
+    return ServerStatus(**found)

@@ -14,6 +14,7 @@ def init_and_join(
     voters: Sequence[H],
     *options: str,
     remotes: Sequence[H] = (),
+    witnesses: Sequence[H] = (),
 ) -> None:
     """Run `cluster init` with `options` on the first voter, and join the other hosts.
 
@@ -22,14 +23,18 @@ def init_and_join(
     """
     first, *others = voters
     clusterctl(first, "cluster", "init", *options)
-    for hosts, kind in ((others, ()), (remotes, ("--remote",))):
+    kinds = ((others, ()), (witnesses, ("--witness",)), (remotes, ("--remote",)))
+    for hosts, kind in kinds:
         for host in hosts:
             token = clusterctl(first, "cluster", "token", "-o", "json", *kind)
             clusterctl(host, "cluster", "join", json.loads(token)["token"])
 
 
 def form_on_rack(
-    voters: Sequence[rack.Host], *options: str, remotes: Sequence[rack.Host] = ()
+    voters: Sequence[rack.Host],
+    *options: str,
+    remotes: Sequence[rack.Host] = (),
+    witnesses: Sequence[rack.Host] = (),
 ) -> None:
     """Form a cluster of hosts with systemd, and wait until all are online."""
 
@@ -38,6 +43,8 @@ def form_on_rack(
 
     first, *others = voters
     address = f"--address={first.address}"
-    init_and_join(clusterctl, voters, address, *options, remotes=remotes)
+    init_and_join(
+        clusterctl, voters, address, *options, remotes=remotes, witnesses=witnesses
+    )
     for host in (*others, *remotes):
         clusterctl(first, "wait", host.name, "--for=online")

@@ -31,8 +31,10 @@ def main() -> int:
     if extra := {*(given.faults or ())} - {*faults}:
         listed = ", ".join(sorted(extra))
         parser.error(f"--faults: {listed} needs --postgresql or another --pair")
-    if given.pair and (given.postgresql or given.fencing or given.siege):
-        parser.error("--pair excludes --postgresql, --fencing and --siege")
+    if given.pair and (given.fencing or given.siege):
+        parser.error("--pair excludes --fencing and --siege")
+    if given.postgresql and given.pair not in ("", "witness"):
+        parser.error("--postgresql needs three nodes, or --pair witness")
     first = _placement("n1,n2,n1,n2" if given.pair else "n1,n2,n3,n2")
     placement = given.placement or first
     if given.pair and not {*placement.values()} <= {*PAIR}:
@@ -134,7 +136,7 @@ def _parser() -> argparse.ArgumentParser:
         choices=PAIR_KINDS,
         default="",
         help="run on two nodes: with the defaults, a fence device, a tie-breaker on a"
-        " share, or `on-doubt: start`",
+        " share, `on-doubt: start`, or a witness",
     )
     add(
         "--timeout",

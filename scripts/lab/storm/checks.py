@@ -311,7 +311,7 @@ def check_nodes(status: Tree, state: Tree) -> list[str]:
     for node in status["nodes"]:
         name = node["name"]
         wanted = "standby" if f"standby {name}" in state["holds"] else "online"
-        if node["state"] != wanted and not (
+        if node["state"] not in (wanted, "witness") and not (
             node["state"] == "maintenance" and in_maintenance(state)
         ):
             found.append(f"{name} is {node['state']}")

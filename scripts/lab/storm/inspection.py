@@ -96,8 +96,9 @@ def _check_postgres(site: Site, state: Tree, absent: Collection[str]) -> list[st
     if (database := site.postgres) is None:
         return []
     allowed = checks.allowed_hosts(state, postgres.CLONE)
-    if len(allowed - site.impaired) < 2:
-        return []  # A commit needs a replica.
+    needed = 1 if database.writes_alone else 2
+    if len(allowed - site.impaired) < needed or _address_without_primary(site, state):
+        return []
     found = postgres.check_roles(database.roles(absent), allowed, site.impaired)
     if (lost := database.lost_rows()) is None:
         return [*found, "not served: PostgreSQL refuses queries"]

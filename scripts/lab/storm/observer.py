@@ -44,9 +44,12 @@ _LIFETIME_BOUND = 5.0
 class Observer:
     """Keeps looking for anything exclusive that is in two places at once."""
 
-    def __init__(self, rack: Rack, *, allows_two_holders: bool = False) -> None:
+    def __init__(
+        self, rack: Rack, count: int | None = None, *, allows_two_holders: bool = False
+    ) -> None:
         """`allows_two_holders`: while the nodes have no contact; never two promoted."""
         self._rack = rack
+        self.hosts = rack.hosts[:count]
         self._allows_two_holders = allows_two_holders
         self.separations: set[object] = set()
         """The faults that can keep the nodes from hearing each other now."""
@@ -77,7 +80,7 @@ class Observer:
         """
         views = {}
         with self._lock:
-            for host in self._rack.hosts:
+            for host in self.hosts:
                 # A host can lose power at any moment.
                 with contextlib.suppress(FileNotFoundError, ProcessLookupError):
                     if (pid := host.pid) is not None:
@@ -115,7 +118,7 @@ class Observer:
                 apart_at = now
             # With a frozen guard, an address stays listed until its lifetime ends.
             # The packet filter must have silenced it.
-            for host in self._rack.hosts:
+            for host in self.hosts:
                 is_recent = now < frozen_at.get(host.name, 0.0) + _LIFETIME_BOUND
                 if is_recent and (listed := first.get(host.name)):
                     answered = (e for e in listed.addresses if self._answers(host, e))
@@ -134,7 +137,7 @@ class Observer:
                     state == _ESTABLISHED and port in local + remote
                     for local, remote, state in _tcp_sockets(host.pid)
                 )
-                for host in self._rack.hosts
+                for host in self.hosts
             )
         except (FileNotFoundError, ProcessLookupError):
             return False

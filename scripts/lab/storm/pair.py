@@ -95,7 +95,7 @@ def must_serve(kind: str, fault: str) -> bool:
     if fault in _DEATHS:
         return kind != "bare"
     # An unplugged holder still reaches the lab's share and its power switch.
-    return kind == "available" or fault not in _UNPLUGGED
+    return kind in ("available", "witness") or fault not in _UNPLUGGED
 
 
 def check_fenced(fenced: Sequence[str], injections: Sequence[Injection]) -> list[str]:
@@ -167,7 +167,9 @@ class PairRunner(RoundRunner):
         office, web = self._addresses()
         path = "config/load-balancers/web/listeners/http/port"
         ports = {office: APP_PORT, web: value_at(self.site.last_committed, path)}
-        return [
+        database = self.site.postgres
+        is_stalled = database is not None and not database.is_served
+        return ["not served: no row is written"] * is_stalled + [
             f"not served: a request to {address} failed"
             for address, port in ports.items()
             if self.site.observer.request(address, port) is None

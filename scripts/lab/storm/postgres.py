@@ -1,4 +1,4 @@
-"""A real PostgreSQL in the storm: Debian's `pgsqlms` agent, with a writing client.
+"""A real PostgreSQL in the storm: the built-in agent, with a writing client.
 
 The roles and rows are read from the servers, in their own protocol.
 """
@@ -6,19 +6,14 @@ The roles and rows are read from the servers, in their own protocol.
 import contextlib
 import itertools
 import re
-import shutil
 import socket
 import struct
-import tempfile
 import threading
 import time
 from collections.abc import Collection, Mapping
 from pathlib import Path
 
-import yaml
-
 from scripts.lab.address_observer import socket_in
-from scripts.lab.cluster import ROOT
 from scripts.lab.host import LabError
 from scripts.lab.rack import NETWORK, Rack, call
 from scripts.lab.storm.faults import Heal, drop_packets
@@ -28,9 +23,7 @@ from scripts.lab.waiting import wait_until
 CLONE, SERVER = "pg", "postgres"
 ADDRESS = f"{NETWORK}.60"
 PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
-_BIN, _DATA, _CONFIG = "/usr/lib/postgresql/15/bin", "/srv/pg/data", "/etc/storm-pg"
-_AGENT_BIN = "/usr/local/lib/pgsqlms"
-_EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
+_BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
 _SLOW_LINK = "tcp sport 5432 limit rate over 20 kbytes/second"
 _MEGABYTE_OF_WAL = "SELECT pg_logical_emit_message(false, '', repeat('x', 1 << 20))"
 _SMALL_RECORDS = (
@@ -38,92 +31,21 @@ _SMALL_RECORDS = (
     " FROM generate_series(1, 20000)"
 )
 _BACKLOG_MEGABYTES = 8
-"""Minutes of work for the slow link, and less than `wal_keep_size`."""
+"""Minutes of work for the slow link, and less than a slot keeps."""
 _PAUSE, _TIMEOUT = 0.1, 1.0
 _AS_POSTGRES = "cd /; runuser -u postgres --"
+_OWN_DISK = "ln -s /lab/pg/$(hostname) /srv/pg; chown postgres /srv/pg/"
 _FIRST_PRIMARY = f"""
 {_AS_POSTGRES} {_BIN}/initdb --no-sync --wal-segsize=1 {_DATA}
-echo 'CREATE TABLE t (n int)' |
-  ({_AS_POSTGRES} {_BIN}/postgres --single -D {_CONFIG} -c synchronous_commit=local)
-"""
-_SETTINGS = f"""
-ln -s /lab/pg/$(hostname) /srv/pg
-chown postgres /srv/pg/
-mkdir {_CONFIG}
-cat >{_CONFIG}/postgresql.conf <<END
-data_directory = '{_DATA}'
-listen_addresses = '*'
-shared_buffers = 8MB
-wal_keep_size = 32MB
-wal_log_hints = on
-synchronous_standby_names = 'ANY 1 ({", ".join(VOTERS)})'
-wal_retrieve_retry_interval = 1s
-primary_conninfo = 'host={ADDRESS} application_name=$(hostname) \
-connect_timeout=2 tcp_user_timeout=3000 keepalives_idle=2 keepalives_interval=1'
-END
-cat >{_CONFIG}/pg_hba.conf <<END
-local all all trust
-host all all all trust
-host replication all samehost reject
-host replication all all trust
-END
-touch {_CONFIG}/pg_ident.conf
-"""
-_CONTROL = f"{_AS_POSTGRES} {_BIN}/pg_ctl -D {_CONFIG} -l /srv/pg/log"
-_COPY = f"""
-{_AS_POSTGRES} {_BIN}/pg_basebackup -c fast -h SOURCE -D {_DATA}
-{_AS_POSTGRES} touch {_DATA}/standby.signal
+echo 'shared_buffers = 8MB' >>{_DATA}/postgresql.conf
+echo 'host all postgres all trust' >>{_DATA}/pg_hba.conf
+echo 'CREATE TABLE t (n int)' | ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA})
 """
 _ROLE = f"""
 SELECT CASE WHEN NOT pg_is_in_recovery() THEN '{PRIMARY}' ELSE coalesce(
   (SELECT status FROM pg_stat_wal_receiver WHERE status = '{REPLICA}'), '{DETACHED}'
 ) END
 """  # noqa: S608
-
-
-def add_agent(image: Path) -> None:
-    """Unpack the agent into the hosts' image; its package would install Pacemaker."""
-    (image / "usr/local/sbin").mkdir(parents=True, exist_ok=True)
-    shutil.copy(
-        _EXAMPLE.with_name("rejoin.py"), image / "usr/local/sbin/postgresql-rejoin"
-    )
-    (programs := image / _AGENT_BIN.lstrip("/")).mkdir(parents=True)
-    shutil.copy(_EXAMPLE.with_name("controldata.sh"), programs / "pg_controldata")
-    for each in Path(_BIN).iterdir():
-        if each.name != "pg_controldata":
-            (programs / each.name).symlink_to(each)
-    with tempfile.TemporaryDirectory() as directory:
-        download = (
-            'cd "$0" && apt-get download resource-agents-paf && dpkg -x *.deb "$1"'
-        )
-        call("sh", "-c", download, directory, image.resolve())
-
-
-def add_to(config: Tree) -> None:
-    """Add the clone and its address to the storm's configuration."""
-    monitors = [
-        {"interval": "3s", "role": "promoted"},
-        {"interval": "4s", "role": "unpromoted"},
-    ]
-    config["resources"][SERVER] = {
-        "agent": "ocf:heartbeat:pgsqlms",
-        "params": {"bindir": _AGENT_BIN, "pgdata": _CONFIG, "datadir": _DATA},
-        "operations": {"monitor": monitors},
-    }
-    config["resources"]["pg-ip"] = {
-        "agent": "clusterd:VIP",
-        "params": {"ip": ADDRESS, "prefix": "24"},
-    }
-    clone = yaml.safe_load(_EXAMPLE.read_text())["clones"]["db"]
-    config["clones"][CLONE] = clone | {"resource": SERVER}
-    order = {"first": CLONE, "then": "pg-ip", "symmetrical": False}
-    config["constraints"] |= {
-        "colocation": [{"resource": "pg-ip", "with": CLONE, "with-role": "promoted"}],
-        "order": [
-            {**order, "first-action": "promote", "then-action": "start"},
-            {**order, "first-action": "demote", "then-action": "stop"},
-        ],
-    }
 
 
 def check_roles(
@@ -155,11 +77,12 @@ def is_promotion_waiting(status: Tree) -> bool:
 
 
 class Postgres:
-    """The three servers. A thread writes rows, and remembers the acknowledged ones."""
+    """The servers. A thread writes rows, and remembers the acknowledged ones."""
 
-    def __init__(self, rack: Rack) -> None:
+    def __init__(self, rack: Rack, servers: Collection[str]) -> None:
         self._rack = rack
-        self._hosts = {e.name: e for e in rack.hosts if e.name in VOTERS}
+        self._hosts = {e.name: e for e in rack.hosts if e.name in servers}
+        self.writes_alone = len(servers) == 2
         self.acknowledged: list[str] = []
         self._written_at = 0.0
         self._ended = threading.Event()
@@ -173,15 +96,32 @@ class Postgres:
             call(*self._rack.on_switch, *mount)
 
     def start(self) -> None:
-        """Create the servers, leave them stopped, and start the client."""
-        first, *others = self._hosts.values()
+        """Create the first database, and start the client."""
         for each in self._hosts.values():
-            each.run("sh", "-ec", _SETTINGS)
-        first.run("sh", "-ec", f"{_FIRST_PRIMARY}\n{_CONTROL} start")
-        for each in others:
-            each.run("sh", "-ec", _COPY.replace("SOURCE", first.address))
-        first.run("sh", "-ec", f"{_CONTROL} stop")
+            each.run("sh", "-ec", _OWN_DISK)
+        self._hosts[VOTERS[0]].run("sh", "-ec", _FIRST_PRIMARY)
         self._thread.start()
+
+    def add_to(self, config: Tree) -> None:
+        """Add the clone and its address to the storm's configuration."""
+        params = {
+            "members": " ".join(f"{n}={e.address}" for n, e in self._hosts.items()),
+            "source": VOTERS[0],
+            "password": "storm",
+            "datadir": _DATA,
+            "write_alone": self.writes_alone,
+        }
+        config["resources"][SERVER] = {"agent": "clusterd:PostgreSQL", "params": params}
+        config["resources"]["pg-ip"] = {
+            "agent": "clusterd:VIP",
+            "params": {"ip": ADDRESS, "prefix": "24"},
+        }
+        config["clones"][CLONE] = {"resource": SERVER, "promotable": True}
+        order = {"first": CLONE, "first-action": "promote", "then": "pg-ip"}
+        config.setdefault("constraints", {}).update(
+            colocation=[{"resource": "pg-ip", "with": CLONE, "with-role": "promoted"}],
+            order=[{**order, "then-action": "start"}],
+        )
 
     def stop(self) -> None:
         """Stop the client."""

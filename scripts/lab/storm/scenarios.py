@@ -12,7 +12,7 @@ from scripts.lab.storm.inspection import ViolationError, await_clean, inspect
 from scripts.lab.storm.rounds import RoundRunner
 from scripts.lab.storm.schedule import ADMINISTRATOR, Plan
 from scripts.lab.storm.site import Site
-from scripts.lab.storm.workload import SLOW_ADDRESS, SLOW_UNIT, VOTERS, value_at
+from scripts.lab.storm.workload import SLOW_ADDRESS, SLOW_UNIT, VOTERS
 
 WATCH_SECONDS = 10.0
 """How long a start or promotion that must not happen is watched for."""
@@ -23,10 +23,6 @@ _SLOW_RESOURCE = {
     "operations": {"stop": {"timeout": "4s"}},
 }
 _LAGGING_ROWS = 5
-_HANG_SECONDS = 15
-"""The timeout of the operations in which `pgsqlms` hangs after a failed recovery."""
-_HANGS = 6
-"""A monitor, two notifications, a demotion and two stops time out in turn."""
 
 
 def run_scenario(runner: RoundRunner, plan: Plan) -> None:
@@ -155,13 +151,6 @@ def _lag(runner: RoundRunner, node: str) -> Callable[[], None]:
 def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
     """Check that a replica takes over while the primary's disk is still full."""
     site, database = runner.site, _database(runner)
-    operations = f"config/resources/{postgres.SERVER}/operations"
-    shorter = {
-        f"{operations}/{name}": {"timeout": f"{_HANG_SECONDS}s"}
-        for name in ("notify", "demote", "stop")
-    }
-    former = {path: value_at(site.committed(), path) for path in shorter}
-    _apply(runner, plan, shorter)
     runner.log(f"inject: {plan.node} data disk full")
     site.impaired.add(plan.node)
     heal = database.fill_disk(plan.node)
@@ -171,8 +160,7 @@ def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
             return ["not in effect: no replica is promoted", *_outages(runner)]
         return _outages(runner)
 
-    timeout = runner.timeout + _HANGS * _HANG_SECONDS
-    await_clean(site, "with a full data disk", problems, timeout=timeout)
+    await_clean(site, "with a full data disk", problems, timeout=runner.timeout)
     runner.log(f"heal: {plan.node} data disk full")
     heal()
     site.hosts[plan.node].power_on()  # It may have been fenced.
@@ -180,7 +168,6 @@ def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
     site.impaired.clear()
     site.ctl(f"cleanup {postgres.CLONE} --yes --no-wait")  # Retry the rejoin at once.
     runner.await_recovery("after the rejoin")
-    _apply(runner, plan, former)
 
 
 def _database(runner: RoundRunner) -> postgres.Postgres:

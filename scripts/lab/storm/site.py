@@ -50,7 +50,8 @@ class Site:
         self.voters = PAIR if pair else VOTERS
         self.rack = rack
         self.observer = observer
-        self.hosts = {each.name: each for each in rack.hosts}
+        self.hosts = {each.name: each for each in observer.hosts}
+        """The hosts that run resources: all but a witness."""
         self.postgres: postgres.Postgres | None = None
         self.outage = OutageWatch()
         self.fenced: list[str] = []
@@ -192,7 +193,6 @@ class Site:
             target.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, target)
         if self.postgres:
-            postgres.add_agent(shared / "image")
             self.postgres.add_disks()
         (shared / "install").write_text(
             f"echo 'd {workload.DATABASES}' >/etc/tmpfiles.d/storm.conf\n"
@@ -218,6 +218,7 @@ class Site:
             "--cluster=storm",
             *([f"--timing={timing}"] if timing else []),
             remotes=[] if self.pair else [self.hosts[REMOTE]],
+            witnesses=self.rack.hosts[len(self.hosts) :],
         )
         self.hosts[DASHBOARD_NODE].run("systemctl", "enable", "--now", "clusterd-web")
         self.ctl("user create observer --role read")
@@ -230,7 +231,7 @@ class Site:
             (self.rack.shared / Path(workload.SHARE).name).mkdir()
         if self.postgres:
             self.postgres.start()
-            postgres.add_to(config)
+            self.postgres.add_to(config)
         if has_fencing:
             config["cluster"].setdefault("properties", {})["fencing-action"] = "off"
             config["resources"]["power"] = {
@@ -275,12 +276,13 @@ def running_site(
 ) -> Iterator[Site]:
     """Provide a new cluster. Afterwards `directory` has the journals of its hosts."""
     with contextlib.ExitStack() as stack:
-        rack = stack.enter_context(Rack(directory, hosts=len(PAIR if pair else NODES)))
-        observer = Observer(rack, allows_two_holders=pair == "available")
+        count = len(PAIR if pair else NODES)
+        rack = stack.enter_context(Rack(directory, hosts=count + (pair == "witness")))
+        observer = Observer(rack, count, allows_two_holders=pair == "available")
         stack.callback(observer.stop)
         site = Site(rack, observer, pair)
         if has_postgres:
-            site.postgres = postgres.Postgres(rack)
+            site.postgres = postgres.Postgres(rack, site.voters)
             stack.callback(site.postgres.stop)
         server = power_switch.FenceServer(rack.shared / "power", site.switch_power)
         stack.callback(server.stop)

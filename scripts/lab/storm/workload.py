@@ -13,7 +13,7 @@ VOTERS = ("n1", "n2", "n3")
 REMOTE = "n4"
 NODES = (*VOTERS, REMOTE)
 PAIR = VOTERS[:2]
-PAIR_KINDS = ("bare", "fence", "storage", "available")
+PAIR_KINDS = ("bare", "fence", "storage", "available", "witness")
 SHARE = "/lab/share"
 """The directory of a pair's tie-breaker."""
 
@@ -116,6 +116,7 @@ def pair_configuration(kind: str) -> Tree:
         "bare": {"cluster/properties/fencing": False},
         "fence": {"cluster/properties/priority-fencing-delay": "6s"},
         "storage": {"cluster/properties/tiebreaker": SHARE},
+        "witness": {},
         "available": {
             "cluster/properties/fencing": False,
             "defaults/on-doubt": "start",

@@ -1,5 +1,5 @@
 # PostgreSQL with streaming replication, and an address that follows the primary.
-# Set up the servers first: docs/howto/run-postgresql.md
+# Set up the servers first: docs/howto/run-pgsqlms.md
 
 resources:
   postgres:

@@ -27,14 +27,10 @@ def main(arguments: list[str]) -> None:
     options = parser.parse_args(arguments)
     for kind in options.only:
         for manager in options.managers:
-            # Patroni is compared with `pgsqlms`, in further scenarios.
-            known = (
-                ALL_FAULTS
-                if kind == "pgsqlms"
-                else ()
-                if manager == "patroni"
-                else FAULTS
-            )
+            known = ALL_FAULTS if kind in ("postgresql", "pgsqlms") else FAULTS
+            # Patroni is compared with the built-in agent, which Pacemaker cannot run.
+            if manager == ("pacemaker" if kind == "postgresql" else "patroni"):
+                continue
             faults = (each for each in options.faults if each in known)
             left = [each for each in faults for _ in range(options.n)]
             while left:

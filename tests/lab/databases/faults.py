@@ -100,7 +100,7 @@ def lagging_replica(site):
     query = (
         "SELECT application_name FROM pg_stat_replication WHERE sync_state != 'sync'"
     )
-    lagging = site.hosts.hosts[sql(primary, query).split()[0]]
+    lagging = site.hosts.hosts[sql(primary, query).split()[0].removeprefix("clusterd_")]
     (complete,) = (each for each in site.others(primary) if each is not lagging)
     fall_behind(site, lagging)
     site.manager.standby(complete)

@@ -9,7 +9,7 @@ from scripts.lab.topology import VIP
 from tests.lab.howto.page import scripts, section
 
 ALL = ("n1", "n2", "n3")
-PAGE = "run-postgresql.md"
+PAGE, PGSQLMS_PAGE = "run-postgresql.md", "run-pgsqlms.md"
 EXAMPLE = ROOT / "examples/postgresql/cluster.yaml"
 
 
@@ -72,7 +72,7 @@ ALLOW_WRITER = f"""
 echo 'host shop shop 203.0.113.200/32 trust' >>{_PG_CONFIG}/pg_hba.conf
 echo 'shared_buffers = 16MB' >{_PG_CONFIG}/conf.d/small.conf
 """
-_PG_SETUP = [(ALL, ALLOW_WRITER), *scripts(section(PAGE, "Set up replication"))]
+_PG_SETUP = [(ALL, ALLOW_WRITER), *scripts(section(PGSQLMS_PAGE, "Set up replication"))]
 _PG = {
     "protocol": "postgresql",
     "create": "su - postgres -c 'createuser shop; createdb -O shop shop;"
@@ -88,7 +88,7 @@ _PG = {
 _ASYNCHRONOUS = f"sed -i /synchronous_standby/d {_PG_CONFIG}/conf.d/cluster.conf"
 _PAF = {"packages": ("postgresql", "resource-agents-paf"), **_PG}
 COPY_EXAMPLE = f"cp {EXAMPLE.parent}/*.* ."
-_INSTALL_PAF = [(ALL, COPY_EXAMPLE), *scripts(section(PAGE, "Install it"))]
+_INSTALL_PAF = [(ALL, COPY_EXAMPLE), *scripts(section(PGSQLMS_PAGE, "Install it"))]
 _PGSQL = {
     "pgctl": "/usr/lib/postgresql/15/bin/pg_ctl",
     "pgdata": _PG_DATA,
@@ -171,6 +171,14 @@ _ACCOUNTS = {
 }
 
 KINDS = {
+    "postgresql": Kind(
+        configuration=yaml.safe_load(
+            section(PAGE).split("file db.yaml")[1].split("`")[0]
+        ),
+        setup=[(ALL, ALLOW_WRITER)],
+        packages=("postgresql",),
+        **_PG | {"rebuild": f"rm -r {_PG_DATA}"},
+    ),
     "pgsqlms": Kind(
         configuration=yaml.safe_load(EXAMPLE.read_text()),
         setup=[*_INSTALL_PAF, *_PG_SETUP],

@@ -1,6 +1,7 @@
 """Run a database under clusterd or one of its peers, with default timing."""
 
 import json
+import re
 import shlex
 from xml.etree.ElementTree import Element, SubElement, tostring
 
@@ -33,6 +34,8 @@ class Clusterd:
     def start(self, hosts, configuration):
         form_cluster(hosts)
         text = shlex.quote(yaml.safe_dump(configuration))
+        for name in set(re.findall(r"secret:(\w+)", text)):
+            shell(hosts.hosts["n1"], f"echo secret | clusterctl secret set {name}")
         script = f"echo {text} >db.yaml; clusterctl config apply db.yaml --yes"
         shell(hosts.hosts["n1"], script)
 

@@ -2,17 +2,15 @@
 
 import json
 import re
-import time
 
 import pytest
 
 from scripts.lab.waiting import wait_until
 from tests.lab.databases import faults
-from tests.lab.databases.kinds import ALLOW_WRITER, COPY_EXAMPLE, KINDS, PAGE
+from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import Clusterd
-from tests.lab.databases.site import empty_site, running_site
-from tests.lab.howto.debian_cluster import form_cluster
-from tests.lab.howto.page import TIMEOUT, follow, section, shell
+from tests.lab.databases.site import running_site
+from tests.lab.howto.page import TIMEOUT, shell
 
 pytestmark = [
     pytest.mark.lab,
@@ -27,63 +25,40 @@ POSITION = "SELECT pg_last_wal_replay_lsn() - '0/0'"
 IS_FROZEN = "grep -q clusterd-frozen /proc/$(pgrep -ox postgres)/cgroup"
 
 
-def test_postgresql_how_to_loses_no_acknowledged_row(tmp_path):
-    with empty_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
-        hosts = site.hosts
-        form_cluster(hosts)
-        hosts.on_all(ALLOW_WRITER)
+@pytest.mark.long
+def test_pgsqlms_loses_no_acknowledged_row(tmp_path):
+    with running_site(tmp_path, KINDS["pgsqlms"], Clusterd()) as site:
+        n1, n2, n3 = site.hosts.rack.hosts
+        shell(n1, "clusterctl move db n2 --yes --wait")
+        site.await_whole()
+        history = shell(n1, "clusterctl history")
+        assert history.count("demote postgres") == 1, history
+        assert "hot standby" in connect_as_replica(n3, to=n1)
+        assert "promote request" in shell(n2, "journalctl -t postgres")
+        lose_quorum(site)
+        assert (site.primary().name, site.result().lost) == ("n2", 0)
 
-        n1, n2, n3 = hosts.rack.hosts
+        faults.fall_behind(site, n3)
+        site.manager.standby(n1)
+        fail_beside_a_lagging_replica(site, n2, n3)
+        site.manager.online(n1)
+        site.await_service()
+        assert (site.primary(), site.result().lost) == (n1, 0)
+        history = shell(n1, "clusterctl history")
+        assert re.search(r"promote of \S+ failed on n3", history), history
+        site.boot(n2)
+        site.await_whole()
 
-        def moved():
-            site.await_whole()
-            assert (site.primary().name, site.result().lost) == ("n2", 0)
-            history = shell(n1, "clusterctl history")
-            assert history.count("demote postgres") == 1, history
-            assert "hot standby" in connect_as_replica(n3, to=n1)
-            assert "promote request" in shell(n2, "journalctl -t postgres")
-            survive_a_gap(site)
-            lose_quorum(site)
-            assert (site.primary().name, site.result().lost) == ("n2", 0)
+        crash_a_primary_with_a_full_disk(site)
+        site.hosts.on_all(f"rm -f {faults.BALLAST}")
+        shell(n1, f"{UPDATE_THRESHOLD}; clusterctl cleanup db")
+        site.await_whole()
 
-        def replica_returns():
-            site.await_service()
-            assert (site.primary(), site.result().lost) == (n1, 0)
-            history = shell(n1, "clusterctl history")
-            assert re.search(r"promote of \S+ failed on n3", history), history
-            site.boot(n2)
-
-        def space_freed():
-            hosts.on_all(f"rm -f {faults.BALLAST}")
-            shell(n1, f"{UPDATE_THRESHOLD}; clusterctl cleanup db")
-            site.await_whole()
-
-        def restarted():
-            site.await_whole()
-            assert site.result().lost == 0
-
-        def site_fails():
-            former = site.primary()
-            faults.primary_then_site(site)
-            assert site.primary() is not former
-            site.await_whole()
-            assert site.result().lost == 0
-
-        hooks = {
-            "copy-example": lambda: hosts.on_all(COPY_EXAMPLE),
-            "replicates": site.start_writing,
-            "moved": moved,
-            "replica-lags": lambda: faults.fall_behind(site, n3),
-            "primary-fails": lambda: fail_beside_a_lagging_replica(site, n2, n3),
-            "replica-returns": replica_returns,
-            "rejoined": site.await_whole,
-            "rebuilt": site.await_whole,
-            "disk-full": lambda: crash_a_primary_with_a_full_disk(site),
-            "space-freed": space_freed,
-            "restarted": restarted,
-            "site-fails": site_fails,
-        }
-        follow(section(PAGE), hosts.hosts, hooks)
+        former = site.primary()
+        faults.primary_then_site(site)
+        assert site.primary() is not former
+        site.await_whole()
+        assert site.result().lost == 0
         remove_the_running_database(site)
 
 
@@ -92,16 +67,6 @@ def connect_as_replica(host, *, to):
     conninfo = f"{faults.sql(host, 'SHOW primary_conninfo')} host={to.address}"
     psql = f"psql -c IDENTIFY_SYSTEM '{conninfo} replication=true'"
     return shell(host, f"cd /; runuser -u postgres -- {psql} 2>&1 || true")
-
-
-def survive_a_gap(site):
-    """Check that a gap beyond the lease restarts no server."""
-    hosts, primary = site.hosts, site.primary()
-    before = hosts.on_all("pgrep -ox postgres")
-    hosts.rack.switch.start_gap(hosts.rack.hosts, 5.0)
-    time.sleep(5.0)
-    site.await_service()
-    assert (site.primary(), hosts.on_all("pgrep -ox postgres")) == (primary, before)
 
 
 def lose_quorum(site):

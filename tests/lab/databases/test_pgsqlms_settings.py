@@ -1,4 +1,4 @@
-"""The PostgreSQL how-to loses no row beside other WAL receivers or paused replicas."""
+"""PostgreSQL with `pgsqlms` loses no row beside WAL receivers or paused replicas."""
 
 import json
 import re
@@ -9,7 +9,7 @@ import yaml
 
 from scripts.lab.waiting import wait_until
 from tests.lab.databases import faults
-from tests.lab.databases.kinds import EXAMPLE, KINDS, PAGE
+from tests.lab.databases.kinds import EXAMPLE, KINDS, PGSQLMS_PAGE
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import running_site
 from tests.lab.howto.page import TIMEOUT, section, shell
@@ -158,7 +158,7 @@ def test_earlier_setup_is_corrected_while_it_runs_and_then_changes_a_limit(tmp_p
 
 def lower_limit(site, value):
     """Run the two indented blocks of the how-to."""
-    text, primary = section(PAGE, "Change a setting"), site.primary()
+    text, primary = section(PGSQLMS_PAGE, "Change a setting"), site.primary()
     by_hand, by_the_cluster = re.findall(r"    clusterctl maintenance.*\n.*\n", text)
     set_max_connections(value, *site.hosts.rack.hosts)
     shell(primary, by_hand)

@@ -174,6 +174,7 @@ def track_replicas(
     """
     if last is None:
         return None
+    last = _without_recorded_servers(state, last)
     if not clone.synchronous_replicas:
         return replace(last, servers=(), followers=()) if last.servers else last
     status, healthy = state.status, _healthy_instances(state, clone)
@@ -199,6 +200,18 @@ def track_replicas(
     return replace(
         last, servers=tuple(sorted(servers)), followers=tuple(sorted(followers))
     )
+
+
+def _without_recorded_servers(state: ClusterFacts, last: Promotion) -> Promotion:
+    """Drop the servers from `outdated` that the replication record shows as current.
+
+    Otherwise each of the two could refuse the only instance that the other allows.
+    """
+    record = state.status.replication_of(last.clone)
+    if record is None or not last.outdated:
+        return last
+    current = {record.primary, *set(record.synchronous).intersection(record.connected)}
+    return replace(last, outdated=tuple(e for e in last.outdated if e not in current))
 
 
 def _healthy_instances(state: ClusterFacts, clone: Clone) -> set[NodeName]:

@@ -133,6 +133,8 @@ def _run_seeds(
         seeds = (
             e for e in seeds if scenario_of(options.nodes, product, e).has_balancer
         )
+    if options.replication_records:
+        seeds = (e for e in seeds if scenario_of(options.nodes, product, e).has_record)
     evaluate = partial(run_seed, options.nodes, mutant)
     if options.jobs == 1:
         yield from map(evaluate, seeds)
@@ -206,6 +208,7 @@ def _parser() -> argparse.ArgumentParser:
     )
     add("--nodes", type=int, default=3, metavar="N", help="number of nodes per cluster")
     add("--load-balancers", action="store_true", help="skip the seeds without one")
+    add("--replication-records", action="store_true", help="skip the seeds without one")
     add("--story", type=int, metavar="SEED", help="print the trace of one seed")
     add(
         "--shrink",

@@ -1,5 +1,6 @@
 """Simulated resource agents: the duration and outcome of each operation."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 
@@ -83,6 +84,19 @@ class Script:
     status: int = 0
     lies: bool = False
     """The agent reports success although the resource is not running."""
+
+
+@dataclass(slots=True, kw_only=True)
+class AgentCall:
+    """One run of an agent whose action has several steps."""
+
+    action: str
+    act: Callable[[], None]
+    """Applies the usual effect of the action."""
+    deadline: float
+    """When the last step must end, or else the run times out."""
+    status: int = 0
+    """The exit code of a failed step."""
 
 
 class Agents:

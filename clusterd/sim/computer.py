@@ -255,6 +255,7 @@ class Computer:
             log=self.log,
             on_agent=self._on_agent,
             refuses=partial(env.refuses, self.name),
+            steps=partial(env.steps, self.name),
             on_survivor=self._on_survivor,
             reboot=partial(self._reset, "guard") if env.self_reset else None,
         )

@@ -90,6 +90,45 @@ class DatabaseFaults:
         self._on_primary(begin)
         return self._fault("a replica lags, and then the primary loses power", lasts)
 
+    def flap(self, data: Replication) -> Fault:
+        """Let the replicas fall behind and catch up many times; lose the primary."""
+        pace = self._scenario.pace
+
+        def toggle(node: NodeName) -> None:
+            data.lagging ^= {node}
+            self._later(self._rng.between(1.0, 5.0) * pace, partial(toggle, node))
+
+        for each in self._scenario.hosts:
+            toggle(each)
+        self._undo.append(data.lagging.clear)
+        self._later(40.0 * pace, partial(self._on_primary, self._power_off))
+        text = "the replicas keep falling behind, and then the primary loses power"
+        return self._fault(text, 40.0 * pace)
+
+    def return_replica_first(self) -> Fault:
+        """Lose a replica, later the primary or all nodes, and boot the primary last."""
+        is_blackout, pace = self._rng.chance(0.5), self._scenario.pace
+        absence = self._rng.between(1.0, 10.0) * pace
+
+        def lose(primary: Computer) -> None:
+            for each in self._computers.values():
+                if is_blackout or each is primary:
+                    self._power_off(each)
+                if each is not primary:
+                    self._later(self._rng.between(0.0, 2.0) * pace, each.boot)
+
+        def begin(primary: Computer) -> None:
+            if replicas := [e for e in self._truth.where(DB) if e != primary.name]:
+                self._power_off(self._computers[self._rng.pick(replicas)])
+            self._later(absence, partial(lose, primary))
+
+        if not self._truth.where(promoted_role(DB)):
+            return Fault(text="there is no primary to lose")
+        self._on_primary(begin)
+        lost = "all nodes" if is_blackout else "the primary"
+        text = f"power cut of a replica and then of {lost}; the primary returns last"
+        return self._fault(text, absence + self._failover - self._detection)
+
     def lose_successor(self) -> Fault:
         """Bring a former primary back only when its successor is gone."""
 

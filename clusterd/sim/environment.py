@@ -4,7 +4,7 @@ It also holds the settings of the run. `Observer` is the interface through which
 nodes report each step to the invariant checkers.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -20,7 +20,7 @@ from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
 from clusterd.safety.supervision import HangDetector
-from clusterd.sim.agents import Agents, Kind
+from clusterd.sim.agents import AgentCall, Agents, Kind
 from clusterd.sim.disk import Disk
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.ground_truth import GroundTruth
@@ -124,3 +124,4 @@ class Environment:
     observer: Observer
     on_answer: Callable[[Respond], None]
     refuses: Callable[[NodeName, RunAgent], bool]
+    steps: Callable[[NodeName, ResourceName, AgentCall], Iterator[float] | None]

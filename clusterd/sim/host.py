@@ -1,11 +1,11 @@
 """The simulated operating system of one machine: processes, mounts and addresses."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.executor.effects import RunAgent
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.sim.agents import Agents, Kind
+from clusterd.sim.agents import AgentCall, Agents, Kind
 from clusterd.sim.clocks import Clock
 from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.freezer import Freezer
@@ -38,6 +38,8 @@ class Host:
     """Called just before an agent of the runner acts, or a monitor looks."""
     refuses: Callable[[RunAgent], bool] = lambda _: False
     """Whether the agent refuses a start or promotion, because of the data."""
+    steps: Callable[[ResourceName, AgentCall], Iterator[float] | None] = lambda *_: None
+    """The pauses between the steps of an action; None if it has only one step."""
     on_survivor: Callable[[], None] = lambda: None
     """Called when a process outlives the SIGKILL at the end of a lease."""
     reboot: Callable[[], None] | None = None

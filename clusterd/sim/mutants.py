@@ -15,6 +15,7 @@ from clusterd.sim import mutants_raft as raft
 from clusterd.sim import mutants_recovery as recovery
 from clusterd.sim import mutants_release as release
 from clusterd.sim import mutants_remote as remote
+from clusterd.sim import mutants_replication as replication
 from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskBehavior
 from clusterd.sim.environment import NodeFactory
@@ -150,6 +151,19 @@ def _in_database(build: NodeFactory, focus: Focus) -> Product:
     return replace(product, needs=lambda e: e.has_database and is_plain(e))
 
 
+def _with_record(
+    product: Product, servers: int, focus: Focus = Focus.FLAPPING_REPLICA
+) -> Product:
+    """Return a bug around the replication record; two servers have `write_alone`."""
+
+    def needs(scenario: Scenario) -> bool:
+        fits = len(scenario.hosts) == servers and (servers > 2 or scenario.writes_alone)
+        return scenario.has_record and fits and _relies_on_lease(scenario)
+
+    product = _in_focus(product, focus, Theme.SERVICES)
+    return replace(product, nodes=3, needs=needs, needs_record=True)
+
+
 _WAITS_FOR_EVER = Product(detector=recovery.WaitsForEver)
 
 MUTANTS: Final = {
@@ -224,6 +238,36 @@ MUTANTS: Final = {
     ),
     "lists-no-waits": _in_focus(
         Product(describe=release.without_waits), Focus.BLOCKED_MOVE
+    ),
+    # The replication record.
+    "writes-alone-unrecorded": _with_record(
+        Product(agent=replication.WritesAloneUnrecorded), servers=2
+    ),
+    "counts-unrecorded-replica": _with_record(
+        Product(agent=replication.CountsUnrecordedReplica), servers=3
+    ),
+    "records-lagging-replica": _with_record(
+        Product(agent=replication.RecordsLaggingReplica), servers=2
+    ),
+    "assumes-its-setting": _with_record(
+        Product(agent=replication.AssumesItsSetting), servers=2
+    ),
+    "assumes-complete-replicas": _with_record(
+        Product(agent=replication.AssumesCompleteReplicas), servers=3
+    ),
+    "skips-catch-up": _with_record(Product(agent=replication.SkipsCatchUp), servers=3),
+    "ignores-record": _with_record(
+        Product(
+            build=replication.IgnoresRecord, agent=replication.ElectsAmongAnyReplicas
+        ),
+        servers=2,
+        focus=Focus.ABSENT_REPLICA,
+    ),
+    "forgets-record": _with_record(
+        Product(build=replication.ForgetsRecord), servers=2, focus=Focus.ABSENT_REPLICA
+    ),
+    "accepts-any-revision": _with_record(
+        Product(build=replication.AcceptsAnyRevision), servers=2
     ),
     # The log.
     "votes-blindly": _in_log(raft.VotesBlindly),

@@ -161,6 +161,8 @@ class Nemesis:
             found += _DATABASE_COMBINATIONS
         if scenario.is_synchronous:
             found.append((15, Focus.LAGGING_REPLICA))
+        if scenario.has_record:
+            found += [(10, Focus.FLAPPING_REPLICA), (15, Focus.ABSENT_REPLICA)]
         return found
 
     def _expire(self, number: int) -> None:
@@ -197,6 +199,8 @@ class Nemesis:
             Focus.UNHEARD_VOTER_CHANGE: self._change_voters_unheard,
             Focus.CRASHED_PRIMARY: lambda: database.crash_primary(targets.agents),
             Focus.RESTARTED_PRIMARY: lambda: database.restart_by_hand(targets.agents),
+            Focus.ABSENT_REPLICA: database.return_replica_first,
+            Focus.FLAPPING_REPLICA: lambda: database.flap(targets.replication),
             Focus.LOST_SUCCESSOR: database.lose_successor,
             Focus.LAGGING_REPLICA: lambda: database.lose_current_copies(
                 targets.replication, targets.workload

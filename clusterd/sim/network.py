@@ -69,6 +69,11 @@ class Network:
         if conditions.duplication and self._rng.chance(conditions.duplication):
             self._transmit(sender, to, event)
 
+    def connects(self, one: NodeName, other: NodeName) -> bool:
+        """Return whether messages pass in both directions."""
+        links = between([one], [other])
+        return not any(self._cuts.get(e) or self._blocked.get(e) for e in links)
+
     def has_reverse_connection(self, sender: NodeName, to: NodeName) -> bool:
         """Return whether `to` has connected to `sender`, which can then respond."""
         return any(link == (to, sender) for link, _ in self._last_messages)

@@ -13,10 +13,14 @@ MONITORS = (2.0, 5.0, 10.0)
 """Monitor intervals in seconds for the `fast` timing profile."""
 
 
-def draw_database(rng: SeededRandom, pace: float, *, is_synchronous: bool) -> Clone:
+def draw_database(
+    rng: SeededRandom, pace: float, *, is_synchronous: bool, has_record: bool
+) -> Clone:
     """Return a promotable clone, with or without notifications."""
     limits = {"start": 4.0, "stop": 4.0, "promote": 3.0, "demote": 3.0, "notify": 2.0}
     every = round(rng.pick(MONITORS) * pace)
+    if has_record:  # Its monitor does the work, and a promotion waits for the log.
+        every, limits["promote"] = max(1, round(min(MONITORS) * pace)), 8.0
     child = Primitive(
         name=DB,
         agent=AgentName.parse(SERVICE),
@@ -35,7 +39,7 @@ def draw_database(rng: SeededRandom, pace: float, *, is_synchronous: bool) -> Cl
         name=DBS,
         child=child,
         promotable=True,
-        notify=rng.chance(0.5) or is_synchronous,
+        notify=(rng.chance(0.5) and not has_record) or is_synchronous,
         synchronous_replicas=1 if is_synchronous else None,
     )
 

@@ -36,6 +36,8 @@ class FormerPrimaries:
             self._last = min(promoted)
         if promoted or self._had_primary:
             self._former -= {e.node for e in histories if is_active(e) or e.pending}
+        for record in status.replications:  # keeps-commits checks these.
+            self._former -= {record.primary, *record.synchronous}
         self._had_primary = bool(promoted)
         for each in histories:
             is_promoting = any(e.operation == "promote" for e in each.pending)

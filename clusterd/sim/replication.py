@@ -53,6 +53,10 @@ class Replication:
         if state.index > self._state.index:
             self._state = state
 
+    def problems(self) -> list[str]:
+        """Return what keeps the database from having converged."""
+        return []
+
     def refuses(self, node: NodeName, request: RunAgent) -> bool:
         """Tell whether a start, promotion or rejoin command fails.
 
@@ -83,8 +87,7 @@ class Replication:
     def _commit(self) -> None:
         self._loop.after(self._interval, self._commit)
         status, primary = self._state.status, self._primary
-        rated = {each.node for each in status.attributes if each.name == _SCORE}
-        self._rate({e.name: 0 for e in self._state.hosts if e.name not in rated})
+        self._rate_new_hosts()
         primaries = self._truth.where(promoted_role(DB))
         last = status.promotion_of(DBS)
         # Clients and replicas find the primary by an address that starts after it.
@@ -94,6 +97,11 @@ class Replication:
         if replicas:
             self._acknowledged += 1
             self._commits |= dict.fromkeys((primary, *replicas), self._acknowledged)
+
+    def _rate_new_hosts(self) -> None:
+        status = self._state.status
+        rated = {each.node for each in status.attributes if each.name == _SCORE}
+        self._rate({e.name: 0 for e in self._state.hosts if e.name not in rated})
 
     def _rate(self, scores: Mapping[NodeName, int]) -> None:
         changes = tuple(

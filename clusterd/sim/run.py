@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.node.inputs import Input, LinkReceived, RaftReceived, RemoteReceived
 from clusterd.node.machine import NodeMachine
 from clusterd.node.remote.machine import RemoteMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.safety.supervision import HangDetector
 from clusterd.safety.timing import REMOTE
-from clusterd.sim.agents import Agents
+from clusterd.sim.agents import AgentCall, Agents
 from clusterd.sim.attribute_stream import AttributeStream
 from clusterd.sim.balancer_checker import HeldStopChecker, proxy_problems
 from clusterd.sim.bootstrap import (
@@ -42,7 +42,10 @@ from clusterd.sim.nemesis import Nemesis, Targets
 from clusterd.sim.network import Network
 from clusterd.sim.node_replacement import NodeReplacement
 from clusterd.sim.power_switch import PowerSwitch
+from clusterd.sim.promotable_clone import DB
 from clusterd.sim.promotion_checker import FormerPrimaries
+from clusterd.sim.recorded_database import RecordedDatabase
+from clusterd.sim.recording_agent import RecordingAgent
 from clusterd.sim.replication import Replication
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import DRAIN_TIMEOUTS, STOP_TIMEOUTS, Focus, Scenario, Theme
@@ -117,6 +120,8 @@ class Product:
     needs_attribute_stream: bool = False
     tiebreaker: StorageKind | None = None
     chooses_availability: bool = False
+    agent: type[RecordingAgent] = RecordingAgent
+    needs_record: bool = False
 
 
 class Run:
@@ -174,9 +179,7 @@ class Run:
             scenario, self._loop, self._workload, self._full_members
         )
         evictions.loss_timeout = self._timing_changes.loss_timeout
-        self._replication = Replication(
-            self._loop, self._truth, self._workload, scenario.pace
-        )
+        self._replication = self._new_database()
         self._former_primaries = FormerPrimaries()
         targets = Targets(
             replication=self._replication,
@@ -237,6 +240,22 @@ class Run:
             events=self._loop.count,
         )
 
+    def _new_database(self) -> Replication:
+        scenario, loop, truth = self._scenario, self._loop, self._truth
+        if not scenario.has_record:
+            return Replication(loop, truth, self._workload, scenario.pace)
+        return RecordedDatabase(
+            scenario, loop, truth, self._workload, self._network, self._computers
+        )
+
+    def _agent_steps(
+        self, node: NodeName, name: ResourceName, call: AgentCall
+    ) -> Iterator[float] | None:
+        database, computer = self._replication, self._computers[node]
+        if name != DB or not isinstance(database, RecordedDatabase):
+            return None
+        return self._product.agent(database, computer, self._workload, call).steps()
+
     def _committed(self, state: Replicated) -> None:
         self._status.committed(state)
         self._stream.committed(state)
@@ -251,7 +270,7 @@ class Run:
         self._workload.begin()
         self._nemesis.begin()
         self._status.begin()
-        if self._scenario.is_synchronous:
+        if self._scenario.is_synchronous or self._scenario.has_record:
             self._replication.begin()
         if self._scenario.has_balancer:
             HeldStopChecker(self._scenario, self._loop, self._full_members).check()
@@ -341,6 +360,7 @@ class Run:
             self_reset=scenario.self_reset,
             observer=self._checkers,
             on_answer=self._workload.answered,
+            steps=self._agent_steps,
             refuses=self._replication.refuses,
         )
         self._machines_made += 1
@@ -375,6 +395,7 @@ class Run:
                 or convergence_problems(
                     self._scenario, self._machines(), self._truth, walls, self._views()
                 )
+                or self._replication.problems()
             )
             invariant = "comes-to-rest" if found else "proxies-converge"
             if not found:
@@ -440,6 +461,8 @@ def _describe(scenario: Scenario) -> str:
         f" format {scenario.format}"
         f"{', combined faults' if scenario.has_combinations else ''}"
         f"{', synchronous replication' * scenario.is_synchronous}"
+        f"{', a replication record' * scenario.has_record}"
+        f"{', write_alone' * scenario.writes_alone}"
         f"{', rejoin commands' * scenario.rejoins}"
         f"{', a load balancer' if scenario.has_balancer else ''}"
         f"{f', a {storage.value} tie-breaker' if storage else ''}"

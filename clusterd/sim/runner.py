@@ -16,7 +16,7 @@ from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
 from clusterd.model.status import REJOIN
 from clusterd.node.inputs import Input
-from clusterd.sim.agents import Kind
+from clusterd.sim.agents import AgentCall, Kind, Script
 from clusterd.sim.freezer import Freezer
 from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.guard import Guard
@@ -155,16 +155,16 @@ class Runner:
         status = [script.status]
 
         def act() -> None:
-            if run.result is None and self._is_mine(run) and not run.is_dead:
+            if self._is_alive(run):
                 host.on_agent(request)
                 status[0] = max(status[0], self._act(request, name))
 
-        def leave() -> None:
-            if run.is_dead or run.result is not None or not self._is_mine(run):
+        def leave(failure: int = 0) -> None:
+            if not self._is_alive(run):
                 return
             if request.action == "monitor":
                 host.on_agent(request)
-            seen = self._final_status(request, name, status[0])
+            seen = self._final_status(request, name, failure or status[0])
             is_lie = script.lies and seen != ExitCode.PROMOTED.value
             self._end(run, status=0 if is_lie else seen)
 
@@ -173,6 +173,8 @@ class Runner:
         if request.not_after is not None and begun >= request.not_after:
             loop.at(run.begun, lambda: self._end(run, too_late=True))
             return
+        if self._plan_steps(run, script, act, leave):
+            return
         if script.effect_at is not None and request.action != "monitor":
             loop.at(run.begun + script.effect_at, lambda: host.kernel.do(act))
         if script.ends_at is not None and script.ends_at < request.timeout:
@@ -180,6 +182,37 @@ class Runner:
         else:
             limit = run.begun + request.timeout
             loop.at(limit, lambda: self._end(run, timed_out=True))
+
+    def _plan_steps(
+        self,
+        run: Run,
+        script: Script,
+        act: Callable[[], None],
+        leave: Callable[[int], None],
+    ) -> bool:
+        """Schedule an action that has several steps; return False for any other."""
+        if script.effect_at is None:
+            return False
+        host, request, limit = self.host, run.request, run.begun + run.request.timeout
+        call = AgentCall(action=request.action, act=act, deadline=limit)
+        steps = host.steps(history_name(request.instance), call)
+        if steps is None:
+            return False
+
+        def advance() -> None:
+            if not self._is_alive(run):
+                return
+            if (pause := next(steps, None)) is not None:
+                host.after(pause, advance)
+            elif script.ends_at is not None:
+                leave(call.status)
+
+        host.after(FORK + script.effect_at, advance)
+        host.loop.at(limit, lambda: self._end(run, timed_out=True))
+        return True
+
+    def _is_alive(self, run: Run) -> bool:
+        return run.result is None and self._is_mine(run) and not run.is_dead
 
     def _is_mine(self, run: Run) -> bool:
         return self.runs.get(run.request.run) is run

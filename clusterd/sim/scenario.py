@@ -95,6 +95,8 @@ class Focus(Enum):
     RESTARTED_PRIMARY = "primary restarted by hand"
     LAGGING_REPLICA = "lagging replica"
     LOST_SUCCESSOR = "lost successor"
+    ABSENT_REPLICA = "absent replica"
+    FLAPPING_REPLICA = "flapping replica"
     GAP = "network gap"
     LOST_PARTNER = "lost partner"
     UNHEARD_VOTER_CHANGE = "voter change of a node that is not heard"
@@ -197,6 +199,10 @@ class Scenario:
     """Whether there is a promotable clone."""
     is_synchronous: bool = False
     """Whether that clone has commits to lose, and `synchronous-replicas`."""
+    has_record: bool = False
+    """Whether it has commits to lose, and its agent keeps a replication record."""
+    writes_alone: bool = False
+    """Whether that agent lets a primary without replicas commit."""
     rejoins: bool = False
     """Whether that clone has `rejoin-command` and `rejoin-if`."""
     has_balancer: bool = False
@@ -434,7 +440,12 @@ def configuration(
         if rng.chance(0.5):
             constraints.append(_colocation(then, first, INFINITY))
     if scenario.has_database:
-        database = draw_database(rng, pace, is_synchronous=scenario.is_synchronous)
+        database = draw_database(
+            rng,
+            pace,
+            is_synchronous=scenario.is_synchronous,
+            has_record=scenario.has_record,
+        )
         if scenario.rejoins:
             database = replace(database, rejoin_command="repair", rejoin_if="check")
         resources.append(database)

@@ -7,17 +7,23 @@ may replace the real code.
 from dataclasses import replace
 
 from clusterd.model.configuration import NoQuorumPolicy
-from clusterd.model.format_changes import PAIR_FORMAT, REJOIN_FORMAT
+from clusterd.model.format_changes import (
+    PAIR_FORMAT,
+    REJOIN_FORMAT,
+    REPLICATION_RECORD_FORMAT,
+)
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.run import Product, RunResult, run_scenario
-from clusterd.sim.scenario import Focus, Scenario, Theme, draw
+from clusterd.sim.scenario import MIN_NODES_FOR_WITNESS, Focus, Scenario, Theme, draw
 from clusterd.sim.tiebreaker import StorageKind
 
 STREAM_SHARE = 0.15
 """The fraction of seeds with a stream of attribute updates."""
 DATABASE_FOCUS_SHARE = 0.3
 """The fraction of seeds with a database in which it has all the faults."""
+RECORD_SHARE = 0.4
+"""The fraction of seeds with a replication record, among those that can have one."""
 _STORAGE = ((10, StorageKind.SHARED), (1, StorageKind.SEPARATE), (1, StorageKind.LYING))
 _DATABASE_FOCUSES = (
     Focus.CRASHED_PRIMARY,
@@ -55,7 +61,7 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     if scenario.format >= PAIR_FORMAT and scenario.theme is not Theme.LOG:
         scenario = _with_pair_settings(scenario, product)
         focus = focus or scenario.focus
-    return replace(
+    scenario = replace(
         scenario,
         focus=focus,
         is_synchronous=is_plain and is_synchronous,
@@ -63,6 +69,27 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
         has_attribute_stream=is_drawn or product.needs_attribute_stream,
         has_combinations=scenario.has_combinations and is_real and focus is None,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
+    )
+    if is_plain and scenario.format >= REPLICATION_RECORD_FORMAT:
+        rng = SeededRandom(seed, "replication record")
+        if (rng.chance(RECORD_SHARE) and is_real) or product.needs_record:
+            return _with_record(scenario, rng)
+    return scenario
+
+
+def _with_record(scenario: Scenario, rng: SeededRandom) -> Scenario:
+    """Give the database an agent that keeps a record, and often one server less."""
+    if rng.chance(0.4) and len(scenario.nodes) >= MIN_NODES_FOR_WITNESS:
+        scenario = replace(scenario, witness=scenario.nodes[-1])
+    if rng.chance(0.5) and scenario.focus is None:
+        focus = rng.pick((Focus.ABSENT_REPLICA, Focus.FLAPPING_REPLICA))
+        scenario = replace(scenario, focus=focus, has_combinations=False)
+    return replace(
+        scenario,
+        has_record=True,
+        writes_alone=rng.chance(0.5),
+        is_synchronous=False,
+        rejoins=False,
     )
 
 

@@ -16,6 +16,7 @@ from clusterd.sim.computer import Computer
 from clusterd.sim.config_history import ConfigHistory
 from clusterd.sim.daemon import Daemon
 from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.promotable_clone import DBS
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import (
     PROXIES,
@@ -41,6 +42,7 @@ from clusterd.state.command import (
     Finalize,
     Forget,
     RemoveMember,
+    ReportReplication,
     Restart,
     SetDrain,
     SetHold,
@@ -327,6 +329,8 @@ class Workload:
         else:
             name = rng.pick(self._scenario.movable)
             role = rng.pick((None, None, Role.STOPPED))
+            if name == DBS and self._scenario.has_record and self._scenario.focus:
+                role = None  # All faults of this seed need a primary.
             self.configuration = with_role(self.configuration, name, role)
         wanted = self.configuration
         if self._scenario.apps and rng.chance(0.15):
@@ -418,7 +422,7 @@ class Workload:
 
     def _hold(self, kind: HoldKind, resource: ResourceName | None) -> Hold:
         now = self._wall()
-        return Hold(
+        hold = Hold(
             kind=kind,
             node=self._rng.pick(self._scenario.members),
             resource=resource,
@@ -426,6 +430,9 @@ class Workload:
             since_wall=now,
             until_wall=now + 15.0 if self._rng.chance(0.5) else None,
         )
+        if self._scenario.has_record:  # Otherwise it would seldom have a replica.
+            return replace(hold, until_wall=now + 5.0 * self._scenario.pace)
+        return hold
 
     def _move(self) -> Command:
         node = self._rng.pick((None, *self._scenario.members))
@@ -464,5 +471,8 @@ def _describe(command: Command) -> str:
             return f"SetDrain {pool}/{target} {is_drained}"
         case StartMove(move=move):
             return f"StartMove {move.resource} {move.source} -> {move.node}"
+        case ReportReplication(record=record):
+            copies = f"{record.copies} of [{' '.join(record.synchronous)}]"
+            return f"ReportReplication {record.revision}: {record.primary} and {copies}"
         case _:
             return type(command).__name__

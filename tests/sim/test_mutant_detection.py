@@ -17,6 +17,9 @@ FIRST_SEEDS = {
     "thaws-too-late": 27,
     "promotes-former-primary": 112,
     "promotes-best-running-replica": 27,
+    "writes-alone-unrecorded": 90,
+    "records-lagging-replica": 44,
+    "accepts-any-revision": 262,
 }
 """Where the search begins. If it is slow, `--mutants --mutant NAME` finds the seed."""
 
@@ -78,6 +81,20 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
         ("thaws-too-late", {"at-most-one"}),
         ("promotes-former-primary", {"outdated-stays-replica"}),
         ("promotes-best-running-replica", {"keeps-commits"}),
+        ("writes-alone-unrecorded", {"keeps-commits"}),
+        ("forgets-record", {"keeps-commits"}),
+        *(
+            pytest.param(each, {"keeps-commits"}, marks=pytest.mark.long)
+            for each in (
+                "counts-unrecorded-replica",
+                "records-lagging-replica",
+                "assumes-its-setting",
+                "assumes-complete-replicas",
+                "skips-catch-up",
+                "ignores-record",
+                "accepts-any-revision",
+            )
+        ),
         ("drains-old-writer", {"one-writer"}),
         *(
             pytest.param(each, {"comes-to-rest"}, marks=pytest.mark.long)

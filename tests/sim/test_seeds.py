@@ -7,9 +7,10 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.scenario import Focus, Theme, draw
-from clusterd.sim.seeds import run_seed
+from clusterd.sim.seeds import run_seed, scenario_of
 from clusterd.sim.tiebreaker import StorageKind
 from clusterd.state.formats import FORMAT
 
@@ -99,6 +100,38 @@ def test_synchronous_database_keeps_all_invariants(focus: Focus) -> None:
 
     assert result.violation is None, "\n".join(result.lines[-60:])
     assert result.faults > 1
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize(
+    "case",
+    _some(
+        [
+            ("forgets-record", 26),
+            ("counts-unrecorded-replica", 10),
+            ("writes-alone-unrecorded", 90),
+            ("records-lagging-replica", 44),
+            ("assumes-its-setting", 26),
+            ("skips-catch-up", 13),
+            ("accepts-any-revision", 262),
+        ],
+        2,
+    ),
+    ids=lambda case: case[0],
+)
+def test_recorded_database_keeps_commits_where_a_mutant_fails(
+    case: tuple[str, int],
+) -> None:
+    mutant, seed = case
+    scenario = scenario_of(3, MUTANTS[mutant], seed)
+
+    result = run_scenario(scenario)
+
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    trace = "\n".join(result.lines)
+    assert trace.count("commits are to wait for") > 3
+    assert ("commits are to wait for []" in trace) == scenario.writes_alone
+    assert ("then of all nodes" in trace) == (scenario.focus is Focus.ABSENT_REPLICA)
 
 
 def test_same_seed_gives_the_same_run() -> None:

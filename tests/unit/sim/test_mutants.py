@@ -21,6 +21,7 @@ from clusterd.sim import (
     mutants_raft,
     mutants_recovery,
     mutants_remote,
+    mutants_replication,
 )
 from clusterd.sim.codec import SharedCodec
 
@@ -33,6 +34,7 @@ SUBCLASSES = [
         mutants_raft,
         mutants_recovery,
         mutants_remote,
+        mutants_replication,
     )
     for _, cls in inspect.getmembers(module, inspect.isclass)
     if cls.__module__ == module.__name__ and cls.__base__ is not object

@@ -70,7 +70,8 @@ class RecordingAgent:
             yield from self._pause()
             if is_successor:
                 yield from self._claim()
-            yield from self._update_replicas()
+            with suppress(Failed):  # The monitor repeats it.
+                yield from self._update_replicas()
         except Failed as error:
             self._computer.log(f"the promotion fails: {error}")
             self._call.status = ExitCode.GENERIC_ERROR.value
@@ -90,8 +91,9 @@ class RecordingAgent:
         return self._record.is_covered_by(self._compared())
 
     def _claim(self) -> Iterator[float]:
-        alone = replace(self._record, synchronous=frozenset(), copies=1)
-        return self._store(replace(alone, primary=self._node))
+        nodes = self._complete(self._compared() - {self._node})
+        claimed = replace(self._record, synchronous=nodes, copies=1)
+        return self._store(replace(claimed, primary=self._node))
 
     def _demote(self) -> Iterator[float]:
         self._call.act()

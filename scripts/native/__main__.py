@@ -24,6 +24,7 @@ INTERPRETED = (
     "clusterd/runner/",
     "clusterd/guard/",
     "clusterd/netlink/",
+    "clusterd/ocf/",
 )
 """Packages with I/O. The simulator spends no time there, except in `DECISION_LOGIC`."""
 DECISION_LOGIC = (

@@ -31,7 +31,7 @@ from clusterd.builtin_agents.postgresql.wal import Lineage
 from clusterd.ocf.board import Board
 from clusterd.ocf.cluster_tool import require_tool
 from clusterd.ocf.faults import Failed
-from clusterd.ocf.journal import log_info
+from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.replication import Record, read_record, store_record
 
 TOPIC = "postgresql"
@@ -111,7 +111,10 @@ def promote(instance: Instance, password: str) -> None:
 
     if instance.peers & record.available:
         poll(has_replicas, _REPLICA_SECONDS)
-    update_replicas(instance, record, read_status(instance))
+    try:
+        update_replicas(instance, record, read_status(instance))
+    except Failed as error:  # The monitor repeats it.
+        log_warning(str(error))
 
 
 def _first_record(instance: Instance) -> Record:
@@ -146,6 +149,7 @@ def _promote_replica(
     if running_server(instance.call) is None or not files.has(STANDBY):
         start_server(instance, "")
     own, replicas = _catch_up(instance, record)
+    complete = frozenset(n for n, e in replicas.items() if e.position == own.position)
     lineage, current = Lineage.parse(record.data), own.position.timeline
     known = (int(each.stem, 16) for each in files.data.glob("pg_wal/????????.history"))
     timeline = max(lineage.timeline, current, *known) + 1
@@ -171,7 +175,7 @@ def _promote_replica(
     new = replace(
         record,
         primary=instance.node,
-        synchronous=frozenset(),
+        synchronous=complete,
         copies=1,
         data=str(lineage._replace(timeline=own.position.timeline)),
     )

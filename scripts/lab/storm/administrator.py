@@ -163,7 +163,10 @@ def administrator(runner: RoundRunner) -> Iterator["Administrator"]:
     """Add an `Alert`, and a group of an address, a route, a mount and two services."""
     site = runner.site
     added: Tree = {f"config/resources/{name}": e for name, e in _RESOURCES.items()}
-    added["config/groups/depot"] = {"members": [*_RESOURCES]}
+    added["config/groups/depot"] = {
+        "members": [*_RESOURCES],
+        "meta": {"on-doubt": "stop"} if site.pair == "available" else {},
+    }
     added["config/resources/pager"] = ALERT
     for node in site.voters:
         site.hosts[node].run("mkdir", "-p", _DIRECTORY)

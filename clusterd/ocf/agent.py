@@ -124,7 +124,8 @@ def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
     """Parse the OCF_RESKEY_* variables; raise NotConfigured listing every error.
 
     Stop and monitor use the default for a malformed optional value, so that a resource
-    with a typo in its configuration can still be stopped.
+    with a typo in its configuration can still be stopped. Nor does a stop need a
+    private parameter, whose secret may be missing.
     """
     values: dict[str, object] = {}
     errors: list[str] = []
@@ -134,7 +135,9 @@ def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
         try:
             values[parameter.name] = _value(parameter, text)
         except ValueError as error:
-            errors += [str(error)] if strict or parameter.required else []
+            is_secret_of_stop = parameter.private and call.action == "stop"
+            is_needed = strict or (parameter.required and not is_secret_of_stop)
+            errors += [str(error)] if is_needed else []
             values[parameter.name] = parameter.parse(parameter.default or "")
     if strict:
         errors += _unknown(agent, call.environment)

@@ -17,6 +17,10 @@ The message becomes the exit reason that users read in the status.
 
 from clusterd.ocf import exit_code
 
+IN_PROGRESS = "in progress: "
+"""Begin the reason of `Degraded` with this if it will end by itself, as a copy does.
+clusterd then alerts only if it lasts."""
+
 
 class AgentFault(Exception):
     """Ends an action with exit code `code`; the message is the exit reason."""

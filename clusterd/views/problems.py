@@ -426,7 +426,12 @@ def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
         text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
         cause = last.reason or f"its {last.operation} returned {last.code.value}"
         since = last.finished_wall
+        reasons = {e.reason: e.node for e in sorted(results, key=lambda e: e.node)}
+        if len(reasons) > 1 and all(reasons):
+            cause = "; ".join([f"{node}: {why}" for why, node in reasons.items()][:3])
         found = problem("resource-degraded", "warning", name, text, cause, hint, since)
+        if all(each.startswith("in progress: ") for each in reasons):
+            found["requested"] = True
         yield _on(found, results)
 
 

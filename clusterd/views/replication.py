@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 
 from clusterd.model.agent import POSTGRESQL
 from clusterd.model.booleans import BOOLEANS
+from clusterd.model.constraint import Colocation, Order
 from clusterd.model.exclusive import release_of
 from clusterd.model.format_changes import REPLICATION_RECORD_FORMAT
 from clusterd.model.inheritance import possible_params
@@ -40,6 +41,8 @@ def replication_errors(state: Replicated) -> Iterator[tuple[str, str]]:
         elif release_of(configuration, each.name) is None:
             text = f"{name} could have two primaries, because it runs without a lease"
             yield text, f"set `meta: {{on-doubt: stop}}` on {clone.name}"
+        else:
+            yield from _colocation_errors(state, clone)
 
 
 def replication_advice(state: Replicated) -> Iterator[tuple[str, str]]:
@@ -64,6 +67,21 @@ def replication_advice(state: Replicated) -> Iterator[tuple[str, str]]:
         if needed and 0 < count <= needed + 1:
             text = f"writes to {clone.name} will wait whenever a server is away"
             yield f"{text}: a commit needs {needed + 1}, and it has {count}", hint
+
+
+def _colocation_errors(state: Replicated, clone: Clone) -> Iterator[tuple[str, str]]:
+    """Find what would attract the promoted role, and stop whenever that moves."""
+    constraints = state.configuration.constraints
+    orders = (e for e in constraints if isinstance(e, Order) and e.first == clone.name)
+    after = {each.then for each in orders if each.first_action == "promote"}
+    for each in (e for e in constraints if isinstance(e, Colocation) and e.score > 0):
+        if (
+            each.resource in after
+            and each.with_resource == clone.name
+            and not each.with_role
+        ):
+            text = f"{each.resource} can run beside a replica of {clone.name}"
+            yield text, "add `with-role: promoted` to its colocation"
 
 
 def _members(params: Mapping[str, str]) -> set[str]:

@@ -305,3 +305,23 @@ def test_server_that_was_started_or_promoted_by_hand_fails_its_monitor(site):
     site.must("n3", "demote", "stop", "start")
     site.assert_complete()
     assert [len(site.kept(each)) for each in site.ports] == [0, 0, 1]
+
+
+@pytest.mark.long
+def test_empty_source_replaces_no_database_and_a_stop_needs_no_password(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.create("n2")
+        options = ("-o", f"-p {site.ports['n2']}", "-l", "/dev/null")
+        site.program("pg_ctl", "-D", site.data("n2"), *options, "start")
+        site.sql("n2", "CREATE TABLE t (n int)")
+        site.must("n2", "start")
+        site.must("n1", "start")
+
+        site.await_warning("n1", "the source, n1, is empty")
+        assert site.cluster.to_promote() == set()
+
+        site.parameters["source"] = "n2"
+        site.must("n2", "reload-agent", "promote")
+        site.assert_complete()
+        del site.parameters["password"]
+        site.must("n2", "stop")

@@ -15,12 +15,13 @@ class Report(NamedTuple):
     lsn: int = 0
     is_standby: bool = False
     is_managed: bool = False
+    is_used: bool = False
 
     @classmethod
     def parse(cls, text: str) -> Self:
         """Read what `str` returns."""
-        system, timeline, lsn, is_standby, is_managed = map(int, text.split())
-        return cls(system, timeline, lsn, bool(is_standby), bool(is_managed))
+        system, timeline, lsn, *flags = map(int, text.split())
+        return cls(system, timeline, lsn, *map(bool, flags))
 
     def __str__(self) -> str:
         return " ".join(str(int(each)) for each in self)
@@ -42,6 +43,12 @@ def first_primary(
         return "", f"the source, {source}, has no database"
     copies = [each for each in members if reports[each].system == system]
     for node in members:
+        is_replicated = reports[source].is_standby or reports[source].is_managed
+        if reports[node].is_used and not (reports[source].is_used or is_replicated):
+            return "", (
+                f"the database of the source, {source}, is empty, but that on {node} is"
+                " not; correct parameter `source`, or move that data away"
+            )
         if node not in copies and (
             reports[node].is_standby or reports[node].is_managed
         ):

@@ -34,6 +34,7 @@ LIMITS = {
 }
 """The settings that a replica needs at least as high as its primary, each with its name
 in the control file."""
+_FIRST_USER_OID = 16384
 _DEBIAN = Path("/etc/postgresql")
 
 
@@ -50,6 +51,8 @@ class Control(NamedTuple):
     """Just past the start of the last checkpoint, or the minimum recovery point."""
     segment_size: int
     page_size: int
+    is_used: bool
+    """A user has created an object, as of the last checkpoint."""
     limits: Mapping[str, int]
 
 
@@ -155,7 +158,8 @@ class Installation(NamedTuple):
                 process.kill()
                 raise NoResponse(f"no response within {seconds:g} s") from None
         if process.returncode:
-            raise Failed(" ".join(errors.split())[-300:] or f"{program} failed")
+            last = " ".join(errors.splitlines()[-4:])
+            raise Failed(" ".join(last.split())[:400] or f"{program} failed")
         return output.strip()
 
     def setting(self, name: str) -> str:
@@ -180,6 +184,7 @@ class Installation(NamedTuple):
             end=max(checkpoint, replayed),
             segment_size=int(fields["Bytes per WAL segment"]),
             page_size=int(fields["WAL block size"]),
+            is_used=int(fields["Latest checkpoint's NextOID"]) > _FIRST_USER_OID,
             limits={k: int(fields[f"{v} setting"]) for k, v in LIMITS.items()},
         )
 

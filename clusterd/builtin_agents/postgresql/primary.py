@@ -17,7 +17,7 @@ from clusterd.builtin_agents.postgresql.settings import (
 )
 from clusterd.builtin_agents.postgresql.status import ServerStatus, read_status
 from clusterd.builtin_agents.postgresql.wal import Lineage
-from clusterd.ocf.faults import Failed
+from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.replication import (
     Nodes,
     Record,
@@ -43,13 +43,17 @@ def check_primary(
         if each.replayed < due:
             activity = "receiving" if node in lagging else "replaying"
             yield f"the replica on {node} is {behind} in {activity} WAL"
-    catching_up = {each.name for each in status.senders if each.state == "catchup"}
-    for node in sorted(instance.peers):
-        if replica_name(node) in catching_up:
-            yield f"the replica on {node} is still catching up"
     if (level := status.settings["synchronous_commit"]) not in ("on", "remote_apply"):
         yield f"`synchronous_commit` is {level}, so a failover can lose commits"
     update_replicas(instance, record, status, lagging)
+    if not streaming and not instance.options.write_alone:
+        is_copied = any(each.state in ("backup", "catchup") for each in status.senders)
+        text = "commits wait for a replica, because `write_alone` is not set"
+        yield IN_PROGRESS + text if is_copied else text
+    catching_up = {each.name for each in status.senders if each.state == "catchup"}
+    for node in sorted(instance.peers):
+        if replica_name(node) in catching_up:
+            yield f"{IN_PROGRESS}the replica on {node} is catching up"
 
 
 def _due_position(instance: Instance, status: ServerStatus) -> int:

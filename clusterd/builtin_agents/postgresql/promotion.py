@@ -74,7 +74,13 @@ def _elect_first_primary(instance: Instance) -> tuple[str, str]:
             if not is_ready(instance) or not (own := instance.identify()).is_exact:
                 return "", "the server is still reading its WAL"
             end = own.position
-        report = Report(control.system, *end, files.has(STANDBY), files.has(MANAGED))
+        report = Report(
+            control.system,
+            *end,
+            files.has(STANDBY),
+            files.has(MANAGED),
+            control.is_used,
+        )
     board.tell(str(report))
     reports = {node: Report.parse(text) for node, text in board.read().items()}
     return first_primary(instance.options.source, instance.members, reports)

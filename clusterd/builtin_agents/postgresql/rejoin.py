@@ -40,7 +40,7 @@ from clusterd.builtin_agents.postgresql.wal import (
     choose_repair,
 )
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import Failed
+from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.launch import make_folder, owner
 from clusterd.ocf.process import markers, read_text
@@ -192,7 +192,7 @@ def _keep(files: Installation) -> None:
 def _rewind(instance: Instance, primary: str) -> bool:
     """Undo the changes that the primary lacks; tell whether that has succeeded."""
     files, activity = instance.files, f"rewinding the data to that of {primary}"
-    instance.remember("progress", activity)
+    instance.remember("progress", IN_PROGRESS + activity)
     # Until its first checkpoint, a new primary's control file has the former timeline.
     instance.sql("CHECKPOINT", primary, seconds=_CHECKPOINT_SECONDS)
     files.setting("port")  # A mistake in the configuration is no reason for a copy.
@@ -234,11 +234,11 @@ def _transfer(instance: Instance, activity: str, program: str, *words: str) -> N
     """Run a program that writes the data directory, and publish its progress."""
     files, errors = instance.files, ""
     log_info(activity)
-    instance.remember("progress", activity)
+    instance.remember("progress", IN_PROGRESS + activity)
     with files.spawn(program, "--progress", "-D", files.datadir, *words) as process:
         for line in process.stderr or ():
             if found := re.search(r"kB \((\d+)%\)", line):
-                instance.remember("progress", f"{activity}: {found[1]} %")
+                instance.remember("progress", f"{IN_PROGRESS}{activity}: {found[1]} %")
             else:
                 errors = f"{errors} {line.strip()}"[-300:]
     if process.returncode:

@@ -36,6 +36,7 @@ ENDS = timeline_ends("1\t0/64\tno target\n# comment\n\n2\t0/C8\t\n", Position(4,
         (NEW._replace(lsn=900), REPLICA, "n2"),
         (Report(), NEW, "the source, n1, has no database"),
         (OTHER, REPLICA, "n2 has a replicated database other than"),
+        (NEW, OTHER._replace(is_used=True), "the source, n1, is empty"),
         (NEW, None, "waiting for a report of the data on n2"),
     ],
 )
@@ -88,7 +89,9 @@ def test_repair_destroys_only_unacknowledged_changes(changes, obstacle, expected
     demoted = LocalData(7, Position(2, 200), False, is_shut_down=True, is_managed=True)
     lineage = Lineage(7, timeline=4, complete_from=2)
 
-    assert choose_repair(demoted._replace(**changes), lineage, ENDS, obstacle) is expected
+    assert (
+        choose_repair(demoted._replace(**changes), lineage, ENDS, obstacle) is expected
+    )
 
 
 def test_similar_node_names_get_different_valid_slots():

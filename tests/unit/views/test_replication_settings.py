@@ -55,3 +55,12 @@ def test_two_servers_of_another_agent_get_the_warning_too():
     (found,) = findings(replication_advice, text)
 
     assert found.endswith("a commit needs 2, and it has 2")
+
+
+def test_address_that_does_not_follow_the_primary_is_named():
+    text = TEXT.replace("clones", "  ip: {agent: clusterd:Dummy}\nclones") + (
+        "constraints:\n  colocation: [{resource: ip, with: db}]\n"
+        "  order: [{first: db, first-action: promote, then: ip, then-action: start}]\n"
+    )
+
+    assert findings(replication_errors, text) == ["ip can run beside a replica of db"]

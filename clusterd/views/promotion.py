@@ -141,6 +141,8 @@ def repair_hint(state: Replicated, resource: Resource, failed: list[NodeName]) -
     last = state.status.promotion_of(resource.name)
     if last is None or not isinstance(resource, Clone):
         return ""
+    if state.status.replication_of(resource.name):
+        return ""  # Its agent decides that.
     former = next((node for node in failed if node in last.outdated), None)
     if promoted_nodes(resource, state):
         text = f"{former} is a former primary: make its data that of a replica"

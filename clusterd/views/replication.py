@@ -9,6 +9,7 @@ from clusterd.model.exclusive import release_of
 from clusterd.model.format_changes import REPLICATION_RECORD_FORMAT
 from clusterd.model.inheritance import possible_params
 from clusterd.model.resource import Clone, Primitive
+from clusterd.state.activity import promoted_nodes
 from clusterd.state.bans import is_banned
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
@@ -43,6 +44,10 @@ def replication_errors(state: Replicated) -> Iterator[tuple[str, str]]:
             yield text, f"set `meta: {{on-doubt: stop}}` on {clone.name}"
         else:
             yield from _colocation_errors(state, clone)
+            members = _members(next(possible_params(configuration, each)))
+            for node in sorted(set(promoted_nodes(clone, state)) - members):
+                text = f"{name}: `members` does not name the primary, {node}"
+                yield text, f"correct it, or first run: clusterctl move {clone.name}"
 
 
 def replication_advice(state: Replicated) -> Iterator[tuple[str, str]]:

@@ -1,5 +1,6 @@
 """The PostgreSQL agent with real servers; `--postgresql DIR` selects their version."""
 
+import contextlib
 import os
 import shutil
 import signal
@@ -96,7 +97,6 @@ def test_lone_primary_writes_only_if_allowed_and_then_has_no_successor(bindir):
 
         site.must("n1", "start", "promote")
         site.assert_complete()
-        assert site.sql("n1", TIMELINE) == "1"
         site.crash("n1")
         site.must("n2", "promote")
         site.assert_complete()
@@ -110,6 +110,7 @@ def test_limits_are_raised_on_the_replicas_and_can_be_lowered_again(site):
         site.assert_complete()
         shown = [site.sql(each, "SHOW max_connections") for each in site.ports]
         assert shown == [value, "40", "40"]
+        assert site.sql("n1", TIMELINE) == "1"
 
 
 @pytest.mark.long
@@ -248,7 +249,7 @@ def test_forced_promotion_does_not_reuse_a_timeline(site):
 @pytest.mark.long
 def test_replicas_follow_across_a_timeline_that_a_failed_promotion_reserved(site):
     record = site.directory / "memory/.record"
-    record.write_text(record.read_text().replace(" 1 1\n", " 2 1\n"))
+    record.write_text(record.read_text().replace(" 1 1 0\n", " 2 1 0\n"))
     site.crash("n1")
 
     site.must("n2", "promote")
@@ -325,3 +326,88 @@ def test_empty_source_replaces_no_database_and_a_stop_needs_no_password(bindir):
         site.assert_complete()
         del site.parameters["password"]
         site.must("n2", "stop")
+
+
+@pytest.mark.long
+def test_replica_keeps_what_a_primary_that_was_restored_in_its_absence_lacks(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.bootstrap()
+        site.must("n1", "demote")
+        subprocess.run(
+            ["cp", "-a", site.data("n1"), site.directory / "old"], check=True
+        )
+        site.must("n1", "promote")
+        site.write()
+        site.must("n2", "stop")
+        site.must("n1", "demote", "stop")
+        shutil.rmtree(site.data("n1"))
+        (site.directory / "old").rename(site.data("n1"))
+
+        site.must("n1", "start", "promote")
+        site.must("n2", "start")
+
+        site.rows = 0
+        site.assert_complete()
+        assert len(site.kept("n2")) == 1
+
+
+@pytest.mark.long
+def test_configuration_error_is_reported_and_rules_a_replica_out(site):
+    site.parameters["write_alone"] = "true"
+    for each in ("n1", "n2"):
+        site.configure(each, "shared_bufers = 1GB")
+        site.await_warning(each, "unrecognized configuration parameter")
+
+    assert site.cluster.to_promote() == {"n1", "n3"}
+    assert site.cluster.replication()["required"] == "1"
+
+
+@pytest.mark.long
+def test_hardened_and_busy_database_fails_over_and_rejoins(bindir):
+    with postgresql_site(bindir, "n1 n2") as site, contextlib.ExitStack() as stack:
+        site.configure("n1", "default_transaction_isolation = serializable")
+        site.configure("n1", "max_standby_streaming_delay = -1")
+        site.configure("n1", "max_standby_archive_delay = -1")
+        site.configure("n1", "superuser_reserved_connections = 19")
+        site.bootstrap()
+        site.sql(
+            "n1",
+            "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC",
+            "ALTER USER postgres SET default_transaction_isolation = 'read committed'",
+            "CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql"
+            " AS 'BEGIN PERFORM FROM t; END'",
+            "CREATE EVENT TRIGGER e ON ddl_command_end EXECUTE FUNCTION f()",
+        )
+        site.assert_complete()
+
+        def start_long_query():
+            words = ("-c", "SELECT pg_sleep(600) FROM t", site.conninfo("n2"))
+            client = subprocess.Popen([bindir / "psql", *words], user="postgres")
+            stack.callback(stack.enter_context(client).kill)
+            sleeps = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+            site.wait("the query", lambda: site.sql("n2", sleeps))
+
+        start_long_query()
+        site.sql("n1", "ALTER TABLE t ADD other int")
+        site.crash("n1")
+        site.must("n2", "promote")
+        start_long_query()  # It takes the only connection that is not reserved.
+        site.must("n1", "start")
+
+        site.assert_complete()
+
+
+@pytest.mark.long
+def test_failed_copy_does_not_lose_the_configuration(site):
+    site.configure("n1", "work_mem = 77kB")
+    (site.data("n2") / "unreadable").write_text("x")
+    (site.data("n2") / "unreadable").chmod(0o600)
+    site.crash("n1")
+    site.must("n2", "promote")
+    site.must("n1", "start")
+    site.await_warning("n1", "Permission denied")
+
+    (site.data("n2") / "unreadable").unlink()
+
+    site.assert_complete()
+    assert site.sql("n1", "SHOW work_mem") == "77kB"

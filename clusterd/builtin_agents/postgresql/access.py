@@ -29,8 +29,10 @@ FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '^cluster
 the new primary from vacuuming."""
 _ROLE = f"""
 SET log_statement = none;
+SET session_replication_role = replica;  -- Fire no event trigger.
 DO $$ BEGIN CREATE ROLE {ROLE}; EXCEPTION WHEN duplicate_object THEN END $$ \\;
 ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{{}}' \\;
+GRANT CONNECT ON DATABASE postgres TO {ROLE} \\;
 GRANT pg_monitor, pg_checkpoint TO {ROLE} \\;
 GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {ROLE} \\;
 GRANT EXECUTE ON FUNCTION pg_reload_conf(), pg_ls_dir(text, boolean, boolean),

@@ -114,7 +114,9 @@ class Installation(NamedTuple):
         with self.as_owner():
             if path.exists() and path.read_bytes() == os.fsencode(text):
                 return
-            partial.touch(mode=self.data.stat().st_mode & 0o640)
+            model = path if path.exists() else self.data
+            partial.touch(mode=0o600)
+            partial.chmod(model.stat().st_mode & 0o640)
             partial.write_bytes(os.fsencode(text))
             sync(partial)
             partial.rename(path)

@@ -31,7 +31,8 @@ _PEER_SECONDS = 3.0
 _SCORE = 100
 _SESSION = (
     r"SET search_path = pg_catalog \; SET synchronous_commit = local \;"
-    r" SET statement_timeout = 0 \; SET default_transaction_read_only = off;"
+    r" SET statement_timeout = 0 \; SET default_transaction_read_only = off \;"
+    " SET default_transaction_isolation = 'read committed';"
 )
 _IDENTIFY = """
 SELECT json_build_object(
@@ -149,9 +150,16 @@ class Instance:
         return f"{where} dbname=postgres application_name=clusterd"
 
     def sql(
-        self, text: str, node: str = "", *, seconds: float = 0.0, more: str = ""
+        self,
+        text: str,
+        node: str = "",
+        *,
+        seconds: float = 0.0,
+        is_replication: bool = False,
     ) -> str:
         """Run statements on a peer, or on the local server. Raises Failed."""
+        # Waiting commits can use up `max_connections`, but not `max_wal_senders`.
+        more = "replication=database" if node or is_replication else ""
         words = ("-XAtqw", "--set=ON_ERROR_STOP=1", f"{self.conninfo(node)} {more}")
         seconds = seconds or (_PEER_SECONDS if node else QUERY_SECONDS)
         return self.files.run("psql", *words, text=_SESSION + text, seconds=seconds)
@@ -162,9 +170,7 @@ class Instance:
 
     def identify(self, node: str = "") -> Identity:
         """Ask a server how much WAL it has on disk. Raises Failed."""
-        first, second = self.sql(_IDENTIFY, node, more="replication=database").split(
-            "\n"
-        )
+        first, second = self.sql(_IDENTIFY, node, is_replication=True).split("\n")
         found, (system, timeline, lsn, _) = json.loads(first), second.split("|")
         return Identity(
             system=int(system),

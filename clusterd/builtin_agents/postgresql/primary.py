@@ -94,6 +94,10 @@ def update_replicas(
     )
     is_configured = values == {standby_names(wanted)}
     steps = steps_to(wanted, recorded=new.synchronous, is_configured=is_configured)
+    if status.error:
+        counted = (n for n, e in status.streaming(instance).items() if e.priority)
+        required = int(bool(status.settings[STANDBY_NAMES]))
+        new, steps = replace(new, connected=frozenset(counted), required=required), []
     for step, nodes in steps:
         if step is Step.RECORD:
             record = new = store_record(replace(new, synchronous=nodes))
@@ -179,4 +183,6 @@ def record_shutdown(instance: Instance) -> None:
     if complete := frozenset(
         n for n, e in replicas.items() if e.position >= control.end
     ):
-        store_record(replace(record, synchronous=complete, copies=len(complete)))
+        record = replace(record, synchronous=complete, copies=len(complete))
+    lineage = Lineage.parse(record.data)._replace(shutdown=control.end.lsn)
+    store_record(replace(record, data=str(lineage)))

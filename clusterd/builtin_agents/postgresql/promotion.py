@@ -18,6 +18,7 @@ from clusterd.builtin_agents.postgresql.replica import low_limits
 from clusterd.builtin_agents.postgresql.server import (
     is_ready,
     last_error,
+    recover_from_crash,
     running_server,
     start_server,
 )
@@ -38,9 +39,17 @@ TOPIC = "postgresql"
 _ELECTION_SECONDS = 20.0
 """After this, the promotion fails, and the cluster tries another instance."""
 _REPLICA_SECONDS = 2.0
+_TIMELINES_MAX = 1000
+_END_CONFLICTS = """
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+WHERE backend_type = 'client backend' AND pid != pg_backend_pid() AND EXISTS (
+    SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+    AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))
+"""
+"""Ends the sessions of a replica if one of them delays its WAL replay."""
 
 
-def update_score(instance: Instance, record: Record) -> str:
+def update_score(instance: Instance, record: Record, *, is_usable: bool = True) -> str:
     """Offer the instance for a promotion if it has the database. Raises Failed.
 
     Return why there is no first primary yet. Later ones are restricted by the record.
@@ -54,7 +63,9 @@ def update_score(instance: Instance, record: Record) -> str:
         return why
     if (board := Board(instance.call, TOPIC)).told:
         board.withdraw()
-    if instance.recall("score") != "True" or instance.call.is_probe:
+    if not is_usable:
+        instance.set_score(is_eligible=False)
+    elif instance.recall("score") != "True" or instance.call.is_probe:
         is_known = files.has(MANAGED) or record.primary == instance.node
         instance.set_score(is_eligible=is_known and _has_database(instance, record))
     return ""
@@ -93,12 +104,11 @@ def promote(instance: Instance, password: str) -> None:
         raise Failed(f"{files.data} does not have the cluster's database")
     if not record.revision:
         record = _first_record(instance)
-    is_primary = record.primary == instance.node and not files.has(STANDBY)
-    replicas = instance.replicas(record)[0] if is_primary else {}
-    if not (is_primary and _can_continue_timeline(instance, record, replicas)):
+    files.setting("port")  # With an error in its files, a server loads no new setting.
+    if record.primary == instance.node and not files.has(STANDBY):
+        record, replicas = _restart_primary(instance, record)
+    else:
         record, replicas = _promote_replica(instance, record)
-    elif running_server(instance.call) is None:
-        start_server(instance, None)
     instance.remember("samples", "")
     update_slots(instance, read_status(instance).slots)
     endpoint = instance.endpoint(instance.node)
@@ -128,24 +138,37 @@ def _first_record(instance: Instance) -> Record:
     if node != instance.node:
         raise Failed(why or f"{node} has newer data")
     own = Report.parse(Board(instance.call, TOPIC).told)
-    lineage = Lineage(own.system, own.timeline, own.timeline + own.is_standby)
+    lineage = Lineage(own.system, own.timeline, own.timeline + own.is_standby, own.lsn)
     store_record(Record(primary=instance.node, data=str(lineage)))
     return read_record()
 
 
-def _can_continue_timeline(
-    instance: Instance, record: Record, replicas: Mapping[str, Identity]
-) -> bool:
-    """Tell whether the last primary's data is as it left it, and has no successor.
+def _restart_primary(
+    instance: Instance, record: Record
+) -> tuple[Record, dict[str, Identity]]:
+    """Start the last primary, whose disk may have been restored or have lost writes.
 
-    A replica can be ahead of it if its disk was restored, or has lost writes.
+    It continues its timeline only with evidence that it has all of that. On a new one,
+    a replica that has more is recognized when it returns.
     """
-    files = instance.files
-    control = files.control()
-    return control.end.timeline == Lineage.parse(record.data).timeline and all(
-        each.position <= control.end or files.has_wal_page(each.position, control)
+    files, (replicas, _) = instance.files, instance.replicas(record)
+    if running_server(instance.call):
+        return record, replicas
+    control, lineage = files.control(), Lineage.parse(record.data)
+    is_behind = control.end.timeline != lineage.timeline or any(
+        each.position > control.end and not files.has_wal_page(each.position, control)
         for each in replicas.values()
     )
+    is_verified = control.end.lsn == lineage.shutdown or record.is_covered_by(
+        frozenset(replicas)
+    )
+    if is_verified and not is_behind:
+        record = store_record(replace(record, data=str(lineage._replace(shutdown=0))))
+        start_server(instance, None)
+        return record, replicas
+    if not is_behind:  # Otherwise it might never accept connections as a replica.
+        recover_from_crash(files)
+    return _promote_replica(instance, record)
 
 
 def _promote_replica(
@@ -159,9 +182,16 @@ def _promote_replica(
     lineage, current = Lineage.parse(record.data), own.position.timeline
     known = (int(each.stem, 16) for each in files.data.glob("pg_wal/????????.history"))
     timeline = max(lineage.timeline, current, *known) + 1
-    lineage = lineage._replace(timeline=timeline)
+    lineage = lineage._replace(timeline=timeline, shutdown=0)
     if not record.is_covered_by(frozenset((instance.node, *replicas))):
         lineage = lineage._replace(complete_from=timeline)
+    elif record.primary == instance.node and not record.is_covered_by(
+        frozenset(replicas)
+    ):
+        unverified = {*lineage.unverified, *range(current, timeline)}
+        lineage = lineage._replace(
+            unverified=tuple(sorted(unverified)[-_TIMELINES_MAX:])
+        )
     record = store_record(replace(record, data=str(lineage)))
     # PostgreSQL takes the first number without a history file. If two servers took the
     # same, neither replication nor `pg_rewind` would notice that they have diverged.
@@ -172,6 +202,8 @@ def _promote_replica(
 
     def has_ended_recovery() -> bool:
         _require_server(instance)
+        if files.has(STANDBY):
+            instance.sql(_END_CONFLICTS)
         return not files.has(STANDBY) and not read_status(instance).is_standby
 
     poll(has_ended_recovery, instance.call.remaining(reserve=2.0))
@@ -231,6 +263,8 @@ def _catch_up(
                 return own, replicas
         if time.monotonic() > deadline or not instance.call.remaining(reserve=2.0):
             raise Failed(why)
+        if is_ready(instance):
+            instance.sql(_END_CONFLICTS)
         time.sleep(0.05)
 
 

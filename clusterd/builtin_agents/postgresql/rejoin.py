@@ -28,10 +28,11 @@ from clusterd.builtin_agents.postgresql.instance import (
 )
 from clusterd.builtin_agents.postgresql.server import (
     prepare_start,
+    recover_from_crash,
     require_stopped,
     saved_installation,
 )
-from clusterd.builtin_agents.postgresql.settings import AUTO_CONF, stored_standby_names
+from clusterd.builtin_agents.postgresql.settings import stored_standby_names
 from clusterd.builtin_agents.postgresql.wal import (
     Lineage,
     LocalData,
@@ -43,11 +44,11 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.launch import make_folder, owner
-from clusterd.ocf.process import markers, read_text
+from clusterd.ocf.process import markers, read_text, remove
 from clusterd.ocf.replication import Record, read_record
-from clusterd.ocf.safe_files import rename_entry
+from clusterd.ocf.safe_files import rename_entry, replace_file
 
-_CONFIGURATION = ("postgresql.conf", AUTO_CONF, "pg_hba.conf", "pg_ident.conf")
+_OWN_FILES = (".conf", ".crt", ".key")
 _CHECKPOINT_SECONDS = 3600.0
 
 
@@ -114,21 +115,24 @@ def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
         raise Failed(lack)
     instance.set_score(is_eligible=False)
     # Both tools would replace this node's configuration by the primary's.
-    own = {
-        e: files.read(e) for e in _CONFIGURATION if files.has(MANAGED) and files.has(e)
-    }
+    saved = str(files.data.with_name(f".{files.data.name}.clusterd"))
+    if not files.is_unfinished and files.has("."):
+        names = (e.name for e in files.data.iterdir() if e.suffix in _OWN_FILES)
+        own = {each: files.read(each) for each in names if files.has(MANAGED)}
+        replace_file(saved, json.dumps(own), mode=0o600, durable=True)
     if repair is not Repair.REWIND or not _rewind(instance, record.primary):
         _require_one_directory(files)
         instance.upstream(record)  # Delete nothing if the primary has gone meanwhile.
         if repair is Repair.KEEP_AND_COPY:
             _keep(files)
         _copy(instance, record.primary)
-    for name, text in own.items():
+    for name, text in json.loads(read_text(saved) or "{}").items():
         files.write(name, text)
     files.write(STANDBY)
     instance.remember("obstacle", "")
     has_group_access = (files.data / "PG_VERSION").stat().st_mode & stat.S_IRGRP
     _set_mode(files, 0o750 if has_group_access else 0o700)
+    remove(saved)
 
 
 def _needed_repair(instance: Instance, record: Record, upstream: Upstream) -> Repair:
@@ -167,7 +171,7 @@ def _require_one_directory(files: Installation) -> None:
     if wal.is_symlink() or wal.is_mount() or any(files.data.glob("pg_tblspc/*")):
         raise Failed(
             "it needs a new copy, but has tablespaces or a separate WAL directory; copy"
-            " it by hand with pg_basebackup"
+            " it by hand with `pg_basebackup -R`, into a directory of mode 0700"
         )
 
 
@@ -197,11 +201,7 @@ def _rewind(instance: Instance, primary: str) -> bool:
     instance.sql("CHECKPOINT", primary, seconds=_CHECKPOINT_SECONDS)
     files.setting("port")  # A mistake in the configuration is no reason for a copy.
     try:
-        if files.control().state != "shut down":
-            files.remove(STANDBY)
-            # Crash recovery. The rewind needs the WAL before it.
-            options = ("--wal_keep_size=1024TB", "--wal_log_hints=on", "template1")
-            files.run("postgres", "--single", *files.server_arguments, *options)
+        recover_from_crash(files)
         _set_mode(files, UNFINISHED)
         source = f"--source-server={instance.conninfo(primary)}"
         _transfer(instance, activity, "pg_rewind", "--no-ensure-shutdown", source)

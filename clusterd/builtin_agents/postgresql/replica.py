@@ -52,8 +52,8 @@ def check_replica(
         if not (status.receiver and instance.node in record.connected):
             yield f"not streaming from {record.primary}{last_error(instance)}"
     elif instance.duration_of("advanced", "") > _ADVANCE_SECONDS:
-        instance.remember("advanced", "")
         _advance_slots(instance, record, status)
+        instance.remember("advanced", "")
 
 
 def check_starting_replica(instance: Instance, record: Record) -> None:

@@ -104,6 +104,15 @@ def require_stopped(files: Installation) -> None:
     files.remove("postmaster.pid")
 
 
+def recover_from_crash(files: Installation) -> None:
+    """Make the data that of a primary that was shut down, and remove no WAL."""
+    if files.control().state != "shut down":
+        require_stopped(files)
+        files.remove(STANDBY)
+        options = ("--wal_keep_size=1024TB", "--wal_log_hints=on", "template1")
+        files.run("postgres", "--single", *files.server_arguments, *options)
+
+
 def _remove_unreached_timelines(files: Installation, current: int) -> None:
     """Remove the history files that would keep a diverged replica from starting."""
     names = [each.name for each in (files.data / "pg_wal").iterdir()]

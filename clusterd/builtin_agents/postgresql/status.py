@@ -15,6 +15,8 @@ SELECT json_build_object(
     'senders', (SELECT json_agg(json_build_array(application_name, state, sync_priority,
             coalesce(flush_lsn - '0/0', 0), coalesce(replay_lsn - '0/0', 0)))
         FROM pg_stat_replication),
+    'error', (SELECT min(concat(sourcefile, ':', sourceline, ': ', error))
+        FROM pg_file_settings WHERE error !~ 'not be applied|without restarting'),
     'slots', {SLOTS},
     'settings', (SELECT json_object_agg(name, reset_val) FROM pg_settings
         WHERE name ~ '^(max|primary|synchronous|hba)_'))
@@ -42,6 +44,8 @@ class ServerStatus(NamedTuple):
     receiver: int | None
     """The process that is streaming from the primary."""
     senders: list[Sender]
+    error: str | None
+    """A mistake in the configuration files with which a reload changes nothing."""
     slots: dict[str, bool] | None
     settings: dict[str, str]
 

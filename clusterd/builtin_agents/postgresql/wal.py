@@ -22,14 +22,22 @@ class Lineage(NamedTuple):
     complete_from: int = 0
     """The timeline of the first promotion or the last forced one. Earlier timelines may
     have acknowledged commits that it lacks."""
+    shutdown: int = 0
+    """Where the primary's WAL ended, if it was shut down and has not run since."""
+    unverified: tuple[int, ...] = ()
+    """The timelines that a restarted primary has ended without asking its replicas. If
+    its disk had been restored, they have more of those."""
 
     @classmethod
     def parse(cls, text: str) -> Self:
         """Read what `str` returns."""
-        return cls(*map(int, text.split()[:3]))
+        if not text:
+            return cls()
+        system, timeline, complete_from, shutdown, *unverified = map(int, text.split())
+        return cls(system, timeline, complete_from, shutdown, tuple(unverified))
 
     def __str__(self) -> str:
-        return " ".join(map(str, self))
+        return " ".join(map(str, (*self[:4], *self.unverified)))
 
 
 class LocalData(NamedTuple):
@@ -101,8 +109,10 @@ def choose_repair(
     if data.system != lineage.system or is_foreign_primary:
         return Repair.KEEP_AND_COPY
     has_crashed = not data.is_standby and not data.is_shut_down
+    is_known = timeline >= lineage.complete_from and timeline not in lineage.unverified
     if has_crashed or obstacle is Obstacle.DIVERGED or has_diverged(data.end, ends):
-        is_superseded = lineage.complete_from <= timeline < lineage.timeline
-        is_safe = is_superseded and not data.wrote_alone
+        is_safe = is_known and timeline < lineage.timeline and not data.wrote_alone
         return Repair.REWIND if is_safe else Repair.KEEP_AND_COPY
-    return Repair.NONE if obstacle is None else Repair.COPY
+    if obstacle is None:
+        return Repair.NONE
+    return Repair.COPY if is_known else Repair.KEEP_AND_COPY

@@ -10,6 +10,7 @@ from clusterd.balancing.config_file import (
     pool_path,
     raw_fragments,
 )
+from clusterd.balancing.modes import is_only_checked
 from clusterd.balancing.site import Site
 from clusterd.balancing.syntax import (
     duration,
@@ -96,7 +97,7 @@ def add_backend(
             *_server_options(pool, member, site),
             *(text for text, _ in raw),
         ]
-        if server.mode is ServerMode.STANDBY:
+        if is_only_checked(spec, server):
             words.append("weight 0")
         elif server.mode is not ServerMode.READY:
             # `drain` and weight 0 would still accept persistent clients.

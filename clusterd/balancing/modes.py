@@ -68,7 +68,7 @@ def without_modes(spec: ProxySpec) -> ProxySpec:
     """Return `spec` with all servers ready: the part that only a reload can change."""
     ready = ServerMode.READY
     servers = [e if e.mode is ready else replace(e, mode=ready) for e in spec.servers]
-    return replace(spec, servers=tuple(servers))
+    return replace(spec, servers=tuple(servers), paused=())
 
 
 def with_modes_of(wanted: ProxySpec | None, loaded: ProxySpec) -> ProxySpec:
@@ -83,7 +83,8 @@ def with_modes_of(wanted: ProxySpec | None, loaded: ProxySpec) -> ProxySpec:
     for each in loaded.servers:
         otherwise = ServerMode.OFF if each.pool in single else each.mode
         servers.append(replace(each, mode=modes.get((each.pool, each.name), otherwise)))
-    return with_one_writer(replace(loaded, servers=tuple(servers)))
+    paused = wanted.paused if wanted else ()
+    return with_one_writer(replace(loaded, servers=tuple(servers), paused=paused))
 
 
 def plan_commands(spec: ProxySpec, actual: Mapping[str, ServerStatus]) -> ModeCommands:
@@ -104,7 +105,7 @@ def plan_commands(spec: ProxySpec, actual: Mapping[str, ServerStatus]) -> ModeCo
                 commands.enable.append(f"set server {name} weight {weight}")
             if is_disabled:
                 commands.enable.append(f"set server {name} state ready")
-        elif server.mode is ServerMode.STANDBY:
+        elif is_only_checked(spec, server):
             steps += [f"set server {name} weight 0"] if now.weight else []
             steps += [f"set server {name} state ready"] if is_disabled else []
         elif not is_disabled:
@@ -113,6 +114,16 @@ def plan_commands(spec: ProxySpec, actual: Mapping[str, ServerStatus]) -> ModeCo
             steps.append(f"shutdown sessions server {name}")
         (commands.retire if server.pool in single else commands.disable).extend(steps)
     return commands
+
+
+def is_leaving_writer(spec: ProxySpec, server: ProxyServer) -> bool:
+    """Return whether the server is being drained in a switchover."""
+    return server.mode is ServerMode.DRAIN and server.pool in spec.paused
+
+
+def is_only_checked(spec: ProxySpec, server: ProxyServer) -> bool:
+    """Return whether the server gets health checks, but no new clients."""
+    return server.mode is ServerMode.STANDBY or is_leaving_writer(spec, server)
 
 
 def must_close(server: ProxyServer) -> bool:

@@ -4,7 +4,7 @@ HAProxy's own dump would also restore ports, weights, TLS and maintenance over a
 configuration. Source of the columns: `show servers state` in its management guide.
 """
 
-from clusterd.balancing.modes import runtime_name
+from clusterd.balancing.modes import is_only_checked, runtime_name
 from clusterd.model.proxy import ProxySpec, ServerMode
 
 EMPTY_STATE = "1\n"
@@ -26,7 +26,7 @@ def health_state(dump: str, spec: ProxySpec) -> str:
         if (
             row is None
             or pool.check is None
-            or server.mode in (ServerMode.DRAIN, ServerMode.OFF)
+            or not (server.mode is ServerMode.READY or is_only_checked(spec, server))
             or row[4] != server.address
             or int(row[6]) & _MAINTENANCE
             or not int(row[13]) & _CHECK_ENABLED

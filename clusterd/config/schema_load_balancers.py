@@ -140,7 +140,8 @@ LOAD_BALANCER = Shape(
         _time(
             "move-pause",
             "Maximum time that a planned move of the virtual IP waits for open"
-            " requests to finish.",
+            " requests to finish. A planned change of a `single` pool's writer waits"
+            " as long for transactions, but at most `drain-timeout`.",
             "3s",
             minimum=0,
         ),

@@ -87,6 +87,8 @@ class ProxyReport:
     compared, or this one holds the address and has such a pool (format 4)."""
     yields: tuple[str, ...] = ()
     """Those of them for which it gives up the address, or has done so (format 4)."""
+    overdue: int = 0
+    """The switchovers that began up to this log index have timed out (format 5)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -111,3 +113,6 @@ class BalancerState:
     cookie_key: str = ""
     """The key of `cookie` persistence, kept so that it outlasts the CA from which it
     was derived (log format 3). It only hides the members' addresses from clients."""
+    switchovers: Mapping[str, int] = field(default_factory=dict)
+    """The pools whose writer is being drained before it is replaced, with the log index
+    at which that began (format 5)."""

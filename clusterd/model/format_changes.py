@@ -139,6 +139,10 @@ node's own log does."""
 FREEZE_FAILURE_FORMAT = 5
 """A monitor that fails just after a thaw is not counted. Before, it was."""
 
+WRITER_SWITCHOVER_FORMAT = 5
+"""A planned change of a `single` pool's writer waits until the proxies have drained the
+old one. Before, the writer changed at once, which cut its transactions."""
+
 UNIT_RELOAD_FORMAT = 5
 """A systemd unit can be reloaded. Before, such a request was refused."""
 

@@ -58,6 +58,9 @@ class ProxySpec:
     """`BalancerState.cookie_key`; if empty, it is derived from the peer certificate."""
     connection_cap: int = 0
     """The operator's limit, if it is below `balancer.connection_budget`, or 0."""
+    paused: tuple[str, ...] = ()
+    """The pools in a switchover. Their new connections wait, and those of a draining
+    server are closed once they are quiet. That server's health checks continue."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -32,7 +32,7 @@ _REQUEST = struct.Struct("=BBBxI")
 _ID_BYTES = 48
 _MESSAGE = struct.Struct(f"=BBBB{_ID_BYTES}s4xII8x")
 _INTERFACE_AND_INODE = struct.Struct("=40xI24xI")
-_LAST_DATA = struct.Struct("=44xI4xI")
+_LAST_DATA = struct.Struct("=44xI4xII")
 _IPV4_MAPPED = bytes(10) + b"\xff\xff"
 
 
@@ -41,7 +41,8 @@ class TcpSocket:
 
     `queued` counts the bytes that are unread or unacknowledged. `silent_for` is the
     number of seconds since data was last sent or received. `retransmits` counts the
-    retransmission timeouts since the peer last acknowledged anything.
+    retransmission timeouts since the peer last acknowledged anything. `has_replied`
+    is true if the last data is known to have gone to the peer.
     """
 
     def __init__(self, body: bytes) -> None:
@@ -54,7 +55,11 @@ class TcpSocket:
         self.peer_ip: bytes = self.id[20 : 20 + size].removeprefix(_IPV4_MAPPED)
         self.queued: int = unread + unacknowledged
         info = parse_attributes(body[_MESSAGE.size :]).get(_INET_DIAG_INFO)
-        self.silent_for: float = min(_LAST_DATA.unpack_from(info)) / 1000 if info else 0
+        sent, received, acked = _LAST_DATA.unpack_from(info) if info else (0, 0, 0)
+        self.silent_for: float = min(sent, received) / 1000
+        # These ages count in clock ticks, so they are often equal. A later ACK then
+        # shows the order: data from the peer would have carried it.
+        self.has_replied: bool = sent < received or acked < sent == received
 
 
 class TcpListener:
@@ -85,6 +90,17 @@ class TcpSockets:
         request = _request(family or family_of(ip), bytes(_ID_BYTES))
         bodies = self._netlink.dump(_SOCK_DIAG_BY_FAMILY, request, containing=ip)
         return [each for each in map(TcpSocket, bodies) if each.ip == ip]
+
+    def connections(self) -> list[TcpSocket]:
+        """Return all connections that have not ended."""
+        requests = [
+            _request(e, bytes(_ID_BYTES)) for e in (_socket.AF_INET, _socket.AF_INET6)
+        ]
+        return [
+            TcpSocket(body)
+            for each in requests
+            for body in self._netlink.dump(_SOCK_DIAG_BY_FAMILY, each)
+        ]
 
     def listeners(self) -> list[TcpListener]:
         """Return the listening sockets; a dual-stack one once for each family."""

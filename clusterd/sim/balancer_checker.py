@@ -19,6 +19,8 @@ from clusterd.state.replicated import Replicated
 
 GATE_GRACE = 2.0
 """The documented seconds that the stop of an address may wait beyond `move-pause`."""
+SWITCHOVER_GRACE = 2.0
+"""Likewise for the stop of a writer, beyond the time that its connections get."""
 SLACK = 0.1
 """Seconds for a new daemon to attach to its runner."""
 
@@ -86,7 +88,12 @@ def can_be_held(operation: Operation) -> bool:
 def _limit(state: Replicated, operation: Operation) -> float:
     is_address = history_name(operation.instance) == VIP
     limits = [
-        each.move_pause + GATE_GRACE if is_address else each.drain_timeout
+        each.move_pause + GATE_GRACE
+        if is_address
+        else max(
+            each.drain_timeout,
+            min(each.drain_timeout, each.move_pause) + SWITCHOVER_GRACE,
+        )
         for each in state.configuration.load_balancers
     ]
     return max(limits, default=0.0)
@@ -126,6 +133,8 @@ def _wrong_servers(
         is_stuck = each.mode is ServerMode.DRAIN and each.pool not in drained
         if is_stuck or is_off == is_up(truth, spec, each):
             yield f"{each.pool}/{each.name} is {each.mode.value} on {spec.node}"
+    if spec.paused:
+        yield f"the proxy on {spec.node} still holds back new connections"
     waiting = [e for e in single_pool(spec) if e.mode is ServerMode.STANDBY]
     if waiting and waiting[0].pool not in drained and not writers(spec):
         yield f"the proxy on {spec.node} has no writer"

@@ -61,9 +61,8 @@ load-balancers:
         haproxy: {frontend: ["bind 127.0.0.1:13876"]}
   backend:
     address: 192.0.2.11
-    # These clients never close a connection, so there is nothing to wait for.
-    drain-timeout: 1s
-    move-pause: 1s
+    # AMQP clients never close a connection, so wait only for database transactions.
+    drain-timeout: 3s
     listeners:
       # Do not list the brokers in `transport_url`: oslo.messaging can keep retrying one
       # that has lost power.

@@ -4,12 +4,14 @@ import http.client
 import json
 import os
 import re
+import select
 import shutil
 import signal
 import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -21,6 +23,7 @@ import pytest
 
 from clusterd.balancing.site import derive_cookie_key
 from clusterd.builtin_agents.haproxy.client import HAProxyClient, query_socket
+from clusterd.builtin_agents.haproxy.switchover import QUIET_AFTER
 from clusterd.model.balancer_state import PoolFailure
 from clusterd.model.load_balancer import (
     Algorithm,
@@ -211,6 +214,87 @@ def test_new_writer_gets_connections_only_after_those_of_the_old_are_closed(
     assert switched == SyncResult()
     assert [is_cut(each) for each in held] == [True] * 3
     assert proxy.count(PORT, 4) == {"b": 4}
+
+
+def switching(
+    proxy: Proxy, modes: dict[Member, ServerMode], **options: Any
+) -> ProxySpec:
+    return replace(spec_of(proxy, modes, **SINGLE, **options), paused=("app",))
+
+
+def is_readable(connection: http.client.HTTPConnection) -> bool:
+    return bool(select.select([connection.sock], [], [], 0)[0])
+
+
+@pytest.mark.parametrize(
+    "change", [{}, {"timeout": 99.0}], ids=["current", "old worker"]
+)
+def test_switchover_closes_quiet_connections_and_holds_back_new_ones(
+    proxy: Proxy, a: Member, b: Member, change: dict[str, float]
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE))
+    idle, running = proxy.connect(PORT), proxy.connect(PORT)
+    for each in (idle, idle, idle, running):
+        ask(each)
+    running.request("POST", "/slow")
+    assert a.entered.wait(10)
+
+    proxy.sync(switching(proxy, {a: DRAIN, b: STANDBY}, **change))
+    new = proxy.connect(PORT)
+    new.request("POST", "/")
+    time.sleep(QUIET_AFTER)  # The running request is silent for as long.
+    wait_until("one session", lambda: proxy.sync().busy == {f"app/{a.label}": 1})
+    assert is_cut(idle)
+    a.released.set()
+    assert [
+        read_response(running).member,
+        ask(running).member,
+        ask(running).member,
+    ] == ["a"] * 3
+    wait_until("no session", lambda: not proxy.sync().busy)
+    assert not is_readable(new)
+
+    proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, **SINGLE, **change))
+    assert read_response(new).member == "b"
+    wait_until(
+        "the old workers to exit", lambda: client(proxy).reload_status() == (0, 0)
+    )
+
+
+def test_switchover_checks_the_old_writer_and_can_cut_a_request(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    check = HealthCheck(path="/health", interval=0.05)
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, check=check, **SINGLE))
+    running = proxy.connect(PORT)
+    running.request("POST", "/slow")
+    assert a.entered.wait(10)
+    proxy.sync(switching(proxy, {a: DRAIN, b: STANDBY}, check=check))
+    new = proxy.connect(PORT)
+
+    a.health = 500
+    wait_until("the failed check", lambda: f"app/{a.label}" in proxy.sync().down)
+    assert not proxy.sync(switching(proxy, {a: STANDBY, b: STANDBY}, check=check)).busy
+
+    with pytest.raises(ConnectionError):
+        read_response(running)
+    proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, check=check, **SINGLE))
+    assert ask(new).member == "b"
+
+
+def test_switchover_ends_although_the_configuration_does_not_load(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE))
+    proxy.sync(switching(proxy, {a: DRAIN, b: STANDBY}, raw=BAD_LINE))
+    waiting = proxy.connect(PORT)
+    proxy.run("monitor")
+    assert not is_readable(waiting)
+
+    result = proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, raw=BAD_LINE, **SINGLE))
+
+    assert result.error
+    assert proxy.get(PORT).member == "b"
 
 
 def test_reload_keeps_health_and_reports_a_failed_standby(

@@ -18,6 +18,7 @@ import pytest
 from clusterd.builtin_agents.haproxy.client import query_socket
 from clusterd.builtin_agents.haproxy.gate import IDLE_AFTER, LINGER
 from clusterd.model.load_balancer import (
+    Algorithm,
     Listener,
     ListenerProtocol,
     LoadBalancer,
@@ -290,6 +291,23 @@ def test_connections_that_outlast_the_pause_are_cut(prefix: tuple[str, ...]) -> 
         for missing in ("nftables", "SOCK_DESTROY"):
             assert (missing in str(result["warnings"])) == bool(prefix)
         assert agent.run("ungate").code == 0
+
+
+def test_session_of_a_single_pool_is_closed_once_it_is_answered_and_quiet() -> None:
+    pools = [replace(e, algorithm=Algorithm.SINGLE) for e in _spec(0).balancer.pools]
+    with running_proxy(pools=tuple(pools)) as proxy:
+        busy, late = proxy.request(IPV4, TCP)
+        idle, early = proxy.request(IPV6, TCP)
+        gate = proxy.begin_gate()
+
+        for client, member in ((idle, early), (busy, late)):
+            member.sendall(b"ok")
+            assert client.recv(2) == b"ok"
+            with pytest.raises(ConnectionResetError):
+                client.recv(1)
+
+        result = result_of(gate.result())
+        assert (result["closed"], result["cut"]) == (2, 0)
 
 
 def test_ungate_is_idempotent_and_needs_no_running_proxy() -> None:

@@ -29,6 +29,10 @@ from clusterd.balancing.syntax import host
 from clusterd.builtin_agents.haproxy.files import ProxyLock, spec_path
 from clusterd.builtin_agents.haproxy.ports import has_reachable_clients, is_occupied
 from clusterd.builtin_agents.haproxy.switching import apply_modes, retire_writers
+from clusterd.builtin_agents.haproxy.switchover import (
+    listeners_to_resume,
+    reopen_listeners,
+)
 from clusterd.builtin_agents.haproxy.versions import (
     NotLoadableError,
     Version,
@@ -134,7 +138,8 @@ class DeclaredProxy:
             try:
                 version = self._store.build(spec)
                 is_running = version.name == self._workers.version()
-                if force or not is_running or not self._store.has(version.name):
+                is_current = is_running and self._store.has(version.name)
+                if force or not is_current or listeners_to_resume(self._workers, spec):
                     self._reload(version, reload)
             except (NotLoadableError, NotInstalled) as failure:
                 if (running := self._running(spec)) is None:
@@ -142,7 +147,10 @@ class DeclaredProxy:
                 error, version = str(failure), running
             self._write(version)
             self._store.keep_only(version)
-            return replace(apply_modes(self._workers, version.spec), error=error)
+            result = apply_modes(self._workers, version.spec)
+            if error:
+                reopen_listeners(self._workers, version.spec)
+            return replace(result, error=error)
 
     def check(self) -> tuple[ProxyProblem, ...]:
         """Return why the spec would not load, without touching the proxy."""

@@ -14,13 +14,16 @@ from collections.abc import Callable, Collection
 from contextlib import closing, suppress
 from dataclasses import asdict, dataclass, field
 
+from clusterd.balancing.modes import single_pools
 from clusterd.builtin_agents.haproxy.client import describe_error, query_socket
 from clusterd.builtin_agents.haproxy.files import spec_path
 from clusterd.builtin_agents.haproxy.local_clients import (
     restore_source,
     use_node_source,
 )
+from clusterd.builtin_agents.haproxy.switchover import is_quiet
 from clusterd.builtin_agents.haproxy.versions import read_spec
+from clusterd.model.load_balancer import ListenerProtocol
 from clusterd.netlink.route import format_ip, parse_ip
 from clusterd.netlink.syn_filter import SynFilter
 from clusterd.netlink.tcp_sockets import TcpSocket, TcpSockets
@@ -88,7 +91,13 @@ class Gate:
         A step that the kernel refuses becomes a warning, and the others still run.
         Raises OSError if sockets cannot be listed.
         """
-        balancer = read_spec(spec_path(self._call, self._balancer)).balancer
+        spec = read_spec(spec_path(self._call, self._balancer))
+        balancer, single = spec.balancer, single_pools(spec)
+        writer_ports = {
+            e.port
+            for e in balancer.listeners
+            if e.protocol is ListenerProtocol.TCP and e.pool in single
+        }
         ports = {listener.port for listener in balancer.listeners}
         pause = min(balancer.move_pause, self._call.remaining(reserve=1.0))
         began, result = time.monotonic(), GateResult()
@@ -99,7 +108,7 @@ class Gate:
                 if balancer.has_http2 and self._connections(sockets, ports):
                     _send_goaway(reload, result)
                 self._edit_acl("add", result)
-                self._drain(sockets, ports, began + pause, result)
+                self._drain(sockets, ports, writer_ports, began + pause, result)
                 if self._connections(sockets, ports):
                     self._cut(sockets, ports, result)
             finally:
@@ -154,10 +163,14 @@ class Gate:
         self,
         sockets: TcpSockets,
         ports: Collection[int],
+        writer_ports: Collection[int],
         until: float,
         result: GateResult,
     ) -> None:
-        """Wait until no reachable client is busy, and reset the idle connections."""
+        """Wait until no reachable client is busy, and reset the idle connections.
+
+        A session on `writer_ports` ends once it is quiet, as in a switchover.
+        """
         lost = {e.id for e in self._connections(sockets, ports) if _is_unreachable(e)}
         while time.monotonic() < until:
             found = self._connections(sockets, ports)
@@ -166,6 +179,8 @@ class Gate:
                 return
             # Without the streams, or without resets, all that helps is to wait.
             with suppress(OSError):
+                quiet = [e for e in remaining if e.port in writer_ports and is_quiet(e)]
+                _reset_silent(sockets, quiet, result)
                 if all(map(_is_silent, remaining)):
                     streams = self._streams()
                     if not any(_client_of(each) in streams for each in remaining):

@@ -11,6 +11,10 @@ from clusterd.balancing.modes import (
     runtime_name,
     single_pools,
 )
+from clusterd.builtin_agents.haproxy.switchover import (
+    close_quiet_sessions,
+    pause_listeners,
+)
 from clusterd.builtin_agents.haproxy.workers import Workers
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
 from clusterd.ocf.faults import Failed
@@ -41,7 +45,9 @@ def retire_writers(workers: Workers, spec: ProxySpec) -> None:
 
 def apply_modes(workers: Workers, spec: ProxySpec) -> SyncResult:
     """Give all servers the modes of `spec`, which must be loaded. Raises Failed."""
+    pause_listeners(workers, spec)
     retire_writers(workers, spec)
+    close_quiet_sessions(workers, spec)
     actual = workers.servers()
     commands = plan_commands(spec, actual)
     if commands.enable or commands.disable:
@@ -79,11 +85,12 @@ def _close_in_old_workers(
     closed, remaining = 0, Counter[str]()
     for worker in workers.old():
         commands = []
-        for session, server in workers.sessions(worker):
+        for session in workers.sessions(worker):
+            server = session.server
             pool = server.partition("/")[0]
             is_forbidden = server in closing or writers.get(pool, server) != server
             if is_forbidden and pool in pools:
-                commands.append(f"shutdown session {session}")
+                commands.append(f"shutdown session {session.key}")
             else:
                 remaining[server] += 1
         workers.send(commands, worker)

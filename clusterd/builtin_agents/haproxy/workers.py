@@ -7,6 +7,7 @@ connections are listed and closed one by one.
 import re
 import time
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
 
 from clusterd.balancing.modes import ServerStatus
 from clusterd.balancing.site import VERSION_VARIABLE
@@ -22,8 +23,19 @@ CURRENT = ""
 
 _LINE_MAX = 8000
 """Bytes of commands per round trip; a line must fit into HAProxy's buffer of 16 KiB."""
-_SESSION = re.compile(r"^(0x[0-9a-f]+): .* be=(\S+) srv=(\S+)", re.MULTILINE)
+_SESSION = re.compile(
+    r"^(0x[0-9a-f]+): (?:\S+ src=(\S+))?.* be=(\S+) srv=(\S+)", re.MULTILINE
+)
 _POLL_INTERVAL = 0.005
+
+
+@dataclass(frozen=True, slots=True)
+class Session:
+    """A session's ID, its client (`IP:PORT`) and its server (`BACKEND/SERVER`)."""
+
+    key: str
+    client: str
+    server: str
 
 
 class Workers:
@@ -69,6 +81,13 @@ class Workers:
             for row in rows
         }
 
+    def frontend_limits(self) -> dict[str, int]:
+        """Return the `maxconn` of each frontend of the current worker."""
+        header, *lines = self.send(["show stat -1 1 -1"]).splitlines()
+        limit = header.split(",").index("slim")
+        rows = [line.split(",", limit + 1) for line in lines if line]
+        return {row[0]: int(row[limit] or 0) for row in rows if row[1] == "FRONTEND"}
+
     def old(self) -> list[str]:
         """Return the pids of the workers of earlier reloads."""
         return old_worker_pids(self._query(self._master, "show proc"))
@@ -82,10 +101,14 @@ class Workers:
                     raise Failed(f"the old HAProxy worker {worker} is not stopping")
                 time.sleep(_POLL_INTERVAL)
 
-    def sessions(self, worker: str) -> list[tuple[str, str]]:
-        """Return the ID and the `BACKEND/SERVER` of each session of a worker."""
+    def sessions(self, worker: str) -> list[Session]:
+        """Return the sessions of a worker that have a server."""
         found = _SESSION.findall(self.send(["show sess"], worker))
-        return [(key, f"{pool}/{name}") for key, pool, name in found if name[0] != "<"]
+        return [
+            Session(key, client, f"{pool}/{name}")
+            for key, client, pool, name in found
+            if name[0] != "<"
+        ]
 
     def set_list(self, file: str, values: Collection[str]) -> None:
         """Make `values` the entries of an ACL file in the memory of all workers."""

@@ -26,6 +26,7 @@ from clusterd.node.load_balancers.comparison import (
     unserved_pools,
 )
 from clusterd.node.load_balancers.failures import FailureFilter
+from clusterd.node.load_balancers.switchover import SwitchoverTimer
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
@@ -101,6 +102,7 @@ class ProxySyncer:
         self._report: ProxyReport | None = None
         self._filter = FailureFilter()
         self._comparison = ProxyComparison()
+        self._switchovers = SwitchoverTimer()
         self._writers: Mapping[str, set[str]] = {}
         self._others: Mapping[NodeName, ProxyReport] = {}
         """The reports of the other nodes when the latest sync began."""
@@ -169,7 +171,8 @@ class ProxySyncer:
         call = proxy_call(state, balancer, self._node) if goal.started else None
         if call is not None:
             call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
-        return SyncProxy(spec=self._spec, call=call)
+        spec = self._switchovers.begin_sync(self._spec, known, now)
+        return SyncProxy(spec=spec, call=call)
 
     def on_synced(self, synced: ProxySynced, now: float) -> None:
         """Record the outcome of the running sync, and schedule the next one."""
@@ -181,13 +184,17 @@ class ProxySyncer:
         result = synced.result
         self._cookie_key = synced.cookie_key
         delays = [RESOLVE_INTERVAL] if spec.balancer.has_host_names else []
+        delays += self._switchovers.delays(now)
         if synced.error or synced.unresolved or (result is not None and result.error):
             delays.append(min(RETRY[1], RETRY[0] * 2 ** min(self._failures, 10)))
             self._failures += 1
         else:
             self._failures = 0
         if result is not None and any(result.busy.values()):
-            wanted = (now - self._changed_at) * DRAIN_POLL_FRACTION
+            # A switchover must not miss the moment at which a connection is quiet.
+            wanted = (
+                0 if spec.paused else (now - self._changed_at) * DRAIN_POLL_FRACTION
+            )
             delays.append(min(DRAIN_POLL[1], max(DRAIN_POLL[0], wanted)))
         # A call also fails when the proxy or the runner has just ended.
         is_first_quick_failure = (
@@ -265,6 +272,7 @@ class ProxySyncer:
             stale_names=synced.stale[:SERVERS_MAX] * goal.reports_stale_names,
             unserved=unserved if is_reported else None,
             yields=yields,
+            overdue=self._switchovers.overdue(),
         )
 
     def _pools_to_yield(

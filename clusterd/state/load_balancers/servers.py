@@ -71,6 +71,7 @@ def proxy_spec(state: Replicated, name: str, node: NodeName) -> ProxySpec | None
         peers={each.name: _first_link(each) for each in hosts if not each.is_witness},
         cookie_key=known.cookie_key,
         connection_cap=connection_cap(state, balancer),
+        paused=tuple(sorted(known.switchovers)),
     )
 
 
@@ -128,10 +129,14 @@ def server_name(member: PoolMember, node: NodeName | None) -> str:
 def has_usable_server(
     state: Replicated, known: BalancerState, pool: Pool, failing: Collection[str] = ()
 ) -> bool:
-    """Tell whether a server takes new clients and is not in `failing` (`POOL/NAME`)."""
+    """Tell whether a server takes new clients and is not in `failing` (`POOL/NAME`).
+
+    In a switchover, clients wait for the next writer, so any candidate counts.
+    """
+    as_writers = pool.name in known.switchovers
     return any(
         can_serve(each) and f"{pool.name}/{each.name}" not in failing
-        for each in iter_servers(state, known, pool)
+        for each in iter_servers(state, known, pool, as_writers=as_writers)
     )
 
 

@@ -55,9 +55,7 @@ def update_balancers(
         if new is not before.balancers.get(name):
             new = _drop_outdated(state, index.balancer, new)
             if _may_change_writers(before, state, index.balancer, new):
-                writers, changes = choose_writers(state, index.balancer, new, wall)
-                if writers != new.writers:
-                    new = replace(new, writers=writers, revision=state.index)
+                new, changes = choose_writers(state, index.balancer, new, wall)
                 events += changes
         balancers[name] = new
     if len(balancers) == len(state.balancers) and all(
@@ -74,6 +72,7 @@ def _may_change_writers(
     old = before.balancers.get(balancer.name)
     return (
         old is None
+        or bool(known.switchovers)
         or old.revision != known.revision
         or failing_servers(before, balancer, old)
         != failing_servers(state, balancer, known)

@@ -26,6 +26,7 @@ from clusterd.state.load_balancers.followed import (
     running_proxy,
 )
 from clusterd.state.load_balancers.servers import has_usable_server, server_name
+from clusterd.state.load_balancers.writers import SWITCHOVER_GRACE, switchover_limit
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import wants_promotion
 
@@ -50,6 +51,8 @@ class _Draining:
     servers: set[str] = field(default_factory=set)
     is_last: bool = False
     """One of their pools has no other server that takes clients."""
+    is_switching: bool = False
+    """One of them is the old writer in a switchover."""
 
 
 class DrainWaits:
@@ -65,11 +68,13 @@ class DrainWaits:
 
         A pool without another server refuses clients while it drains. The wait is then
         limited to `move_pause`, so that a long connection does not prolong the outage.
+        No limit ends the wait before a switchover has cut the connections.
         """
         if operation.operation not in DRAINED_ACTIONS:
             return None
         waits: list[DrainWait] = []
         caps: list[float] = []
+        floors: list[float] = []
         for name, index in indexes_of(state.configuration).items():
             known, balancer = state.balancers[name], index.balancer
             draining = self._draining(state, index, known, operation)
@@ -82,6 +87,8 @@ class DrainWaits:
                 for node in proxy_nodes(state, balancer, known)
                 if not _has_drained(known, node, draining)
             ]
+            if nodes and draining.is_switching:
+                floors.append(switchover_limit(balancer) + SWITCHOVER_GRACE)
             if nodes:
                 wait = DrainWait(
                     balancer=name,
@@ -93,7 +100,8 @@ class DrainWaits:
         if not waits or self._delays_recovery(state, operation):
             return None
         longest = max(waits, key=lambda each: each.limit)
-        return replace(longest, limit=min([longest.limit, *caps]))
+        capped = min([longest.limit, *caps])
+        return replace(longest, limit=max([capped, *floors]))
 
     def gating(self, state: Replicated, operation: Operation) -> list[LoadBalancer]:
         """Return the load balancers whose local proxy gates this stop of an address."""
@@ -139,6 +147,7 @@ class DrainWaits:
             since_wall=max([each.since_wall for each in parts]),
             servers={one for each in parts for one in each.servers},
             is_last=any(each.is_last for each in parts),
+            is_switching=any(each.is_switching for each in parts),
         )
 
     def _delays_recovery(self, state: Replicated, operation: Operation) -> bool:
@@ -177,6 +186,7 @@ def _draining_instances(
                 old = found.get(key) or _Draining(since=instance.since)
                 old.servers.add(f"{pool.name}/{name}")
                 old.is_last = old.is_last or (is_empty and has_clients)
+                old.is_switching |= has_clients and pool.name in known.switchovers
                 old.since_wall = instance.draining_wall
                 found[key] = old
     return found

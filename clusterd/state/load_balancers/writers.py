@@ -1,17 +1,35 @@
 """Choose the writer (the only active server) of each active/passive backend pool.
 
 Such a pool has the algorithm `single`. There is no fail-back.
+
+A planned change of a TCP pool's writer is a switchover: the old writer keeps its place
+until no proxy has a connection to it. The nodes keep the time for that.
 """
 
+from dataclasses import replace
+
 from clusterd.model.balancer_state import BalancerState
+from clusterd.model.format_changes import WRITER_SWITCHOVER_FORMAT
 from clusterd.model.history import HistoryEntry
-from clusterd.model.load_balancer import Algorithm, LoadBalancer
+from clusterd.model.load_balancer import Algorithm, ListenerProtocol, LoadBalancer, Pool
 from clusterd.model.membership import MemberState
 from clusterd.model.proxy import ServerMode
 from clusterd.state.history import entry
-from clusterd.state.load_balancers.followed import address_holder
+from clusterd.state.load_balancers.followed import (
+    address_holder,
+    instance_key,
+    proxy_nodes,
+)
 from clusterd.state.load_balancers.servers import PoolServer, can_serve, iter_servers
 from clusterd.state.replicated import Replicated
+
+SWITCHOVER_GRACE = 2.0
+"""Seconds beyond `switchover_limit` for the proxies to report their connections cut."""
+
+
+def switchover_limit(balancer: LoadBalancer) -> float:
+    """Return the seconds after which a switchover cuts the old writer's connections."""
+    return min(balancer.move_pause, balancer.drain_timeout)
 
 
 def failing_servers(
@@ -25,13 +43,14 @@ def failing_servers(
 
 def choose_writers(
     state: Replicated, balancer: LoadBalancer, known: BalancerState, wall: float
-) -> tuple[dict[str, str], list[HistoryEntry]]:
-    """Return the writer of each `single` pool, and a history entry for each change.
+) -> tuple[BalancerState, list[HistoryEntry]]:
+    """Update the writers and switchovers; return a history entry for each new writer.
 
     A writer is replaced only if it is unusable and another server is usable.
     """
     failing = failing_servers(state, balancer, known)
     writers: dict[str, str] = {}
+    switchovers: dict[str, int] = {}
     events: list[HistoryEntry] = []
     for pool in balancer.pools:
         if pool.algorithm is not Algorithm.SINGLE:
@@ -44,7 +63,16 @@ def choose_writers(
         ]
         name = known.writers.get(pool.name)
         old = next((each for each in servers if each.name == name), None)
-        if old is not None and (old in usable or not usable):
+        if (
+            old is not None
+            and old not in usable
+            and _is_switching(
+                state, balancer, known, pool, old, has_successor=bool(usable)
+            )
+        ):
+            writers[pool.name] = old.name
+            switchovers[pool.name] = known.switchovers.get(pool.name, state.index)
+        elif old is not None and (old in usable or not usable):
             writers[pool.name] = old.name
         elif usable:
             new = min(usable, key=lambda each: each.member.backup)
@@ -59,7 +87,55 @@ def choose_writers(
                 cause=f"{name} {_why_unusable(state, old)}" if name else "",
             )
             events.append(event)
-    return writers, events
+    if (writers, switchovers) != (known.writers, known.switchovers):
+        known = replace(
+            known, writers=writers, switchovers=switchovers, revision=state.index
+        )
+    return known, events
+
+
+def _is_switching(
+    state: Replicated,
+    balancer: LoadBalancer,
+    known: BalancerState,
+    pool: Pool,
+    writer: PoolServer,
+    *,
+    has_successor: bool,
+) -> bool:
+    """Tell whether a switchover from this unusable writer begins or continues."""
+    reports = [known.reports.get(each) for each in proxy_nodes(state, balancer, known)]
+    if (
+        state.format < WRITER_SWITCHOVER_FORMAT
+        or pool.protocol is not ListenerProtocol.TCP
+        or not switchover_limit(balancer)
+        or not reports
+    ):
+        return False
+    label = f"{pool.name}/{writer.name}"
+    has_failed = label in failing_servers(state, balancer, known)
+    is_draining = writer.mode is ServerMode.DRAIN and not has_failed
+    since = known.switchovers.get(pool.name)
+    if since is None:
+        return is_draining and (has_successor or _begins_to_stop(state, known, writer))
+    if any(each and each.overdue >= since for each in reports):
+        return False
+    if not has_successor:  # In a move, it starts after the old writer has stopped.
+        return True
+    return is_draining and not all(
+        each and each.applied >= since and label not in each.busy for each in reports
+    )
+
+
+def _begins_to_stop(
+    state: Replicated, known: BalancerState, server: PoolServer
+) -> bool:
+    """Tell whether the latest entry has planned the server's stop or demotion."""
+    member = server.member
+    if server.node is None or member.resource is None:
+        return False
+    instance = known.instances[instance_key(server.node, member.resource, member.role)]
+    return instance.is_draining and instance.since == state.index
 
 
 def _why_unusable(state: Replicated, server: PoolServer | None) -> str:

@@ -38,7 +38,7 @@ NOT_SAVED = {
     " replications"
     " preferred notifications",
     BalancerState: "revision version instances addresses writers reports removed"
-    " cookie_key",
+    " cookie_key switchovers",
     User: "fingerprint expires_wall",
 }
 """Runtime state and credentials."""

@@ -1,10 +1,15 @@
 """A `single` pool has one writer on all proxies, without fail-back."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.state.command import SetDrain
+from clusterd.state.load_balancers.commands import set_drain
+from clusterd.state.load_balancers.update import update_balancers
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.load_balancers.cluster import (
+    IP,
     NODES,
     PROMOTABLE,
     Cluster,
@@ -113,17 +118,128 @@ def test_removed_writer_is_replaced():
     assert writer(cluster) == "10.0.0.3:80"
 
 
-def test_planned_stop_switches_the_writer_without_waiting_for_idle_connections():
-    cluster = Cluster(text(FOLLOWED))
+def busy_cluster(options=""):
+    """Return a cluster whose writer n1 has connections through the proxy on n3."""
+    cluster = Cluster(text(FOLLOWED, options=f"address: {IP}\n{options}"))
+    cluster.proxy(N3).connections["http/n1:80"] = 20
+    return cluster
+
+
+def drain(cluster, **options):
+    cluster.do(SetDrain(balancer="web", target="n1:80", **options))
+
+
+def paused(cluster):
+    return [each for each in (N2, N3) if cluster.proxy(each).written.paused]
+
+
+@pytest.mark.parametrize(
+    "begin", [drain, lambda cluster: cluster.standby(N1)], ids=["drain", "standby"]
+)
+def test_no_proxy_uses_the_new_writer_until_all_have_drained_the_old(begin):
+    cluster = busy_cluster()
+
+    begin(cluster)
+    assert cluster.modes() == {"n1:80": "drain", "n2:80": "standby", "n3:80": "standby"}
+    assert paused(cluster) == [N2, N3]
+    assert N1 in cluster.where("app")
+    assert cluster.problems() == []
+
+    cluster.proxy(N3).connections.clear()
+    cluster.world.run(0.3)
+    assert (writer(cluster), paused(cluster)) == ("n2:80", [])
+
+
+@pytest.mark.parametrize("option", ["move-pause: 2s", "drain-timeout: 2s"])
+def test_switchover_cuts_connections_at_the_limit_and_before_the_stop(option):
+    cluster = busy_cluster(option)
+
     cluster.standby(N1)
-    assert writer(cluster) == "n2:80"
-    cluster.proxy(N3).connections["http/n2:80"] = 20
+    cluster.world.run(1.0)
+    assert cluster.proxy(N3).cut == []
+    for _ in range(200):
+        cluster.world.run(0.005)
+        if not cluster.proxy(N3).cut:
+            assert (paused(cluster), cluster.where("app")) == ([N2, N3], [*NODES])
 
-    cluster.standby(N2)
+    assert (writer(cluster), cluster.where("app")) == ("n2:80", [N2, N3])
 
-    assert writer(cluster) == "n3:80"
-    assert cluster.proxy(N3).cut == ["http/n2:80"]
-    assert cluster.where("app") == [N3]
+
+@pytest.mark.parametrize(
+    "fail",
+    [
+        lambda cluster: cluster.crash(N1, "app"),
+        lambda cluster: cluster.proxy(*cluster.where("web")).down.add("http/n1:80"),
+        lambda cluster: cluster.power_cut(N1),
+    ],
+    ids=["monitor", "health check", "node"],
+)
+def test_writer_that_fails_during_a_switchover_is_cut_off(fail):
+    cluster = busy_cluster("move-pause: 30s")
+    drain(cluster)
+
+    fail(cluster)
+    cluster.world.run(8.0)
+
+    assert (writer(cluster), cluster.proxy(N3).cut) == ("n2:80", ["http/n1:80"])
+
+
+def test_cancelled_switchover_keeps_the_writer_and_its_connections():
+    cluster = busy_cluster()
+    drain(cluster)
+
+    drain(cluster, is_drained=False)
+    cluster.world.run(6.0)
+
+    assert (writer(cluster), paused(cluster), cluster.proxy(N3).cut) == (
+        "n1:80",
+        [],
+        [],
+    )
+
+
+def test_switchover_ends_without_a_proxy_that_does_not_answer():
+    cluster = busy_cluster()
+    cluster.proxy(N1).silent.add("sync")
+
+    drain(cluster)
+    cluster.world.run(4.0)
+    assert paused(cluster) == [N2, N3]
+    cluster.world.run(1.0)
+
+    assert paused(cluster) == []
+    assert cluster.state.balancers["web"].writers == {"http": "n2:80"}
+
+
+def test_clients_of_a_writer_without_a_successor_do_not_wait_forever():
+    pool = f"{SINGLE}members: [{{resource: app-clone, role: promoted}}]"
+    cluster = Cluster(text(pool, PROMOTABLE))
+    cluster.promote(N1)
+
+    cluster.standby(N1)
+    assert paused(cluster) == [N2, N3]
+    cluster.world.run(5.0)
+
+    assert paused(cluster) == []
+
+
+@pytest.mark.parametrize(
+    ("log_format", "yaml"),
+    [
+        (4, text(FOLLOWED)),
+        (5, text(FOLLOWED.replace("tcp", "http"))),
+        (5, text(FOLLOWED, options=f"address: {IP}\nmove-pause: 0s")),
+    ],
+    ids=["before finalize", "http", "no pause"],
+)
+def test_writer_changes_without_a_switchover(log_format, yaml):
+    before = replace(Cluster(yaml).state, format=log_format)
+    command = SetDrain(balancer="web", target="n1:80")
+    drained, _ = set_drain(replace(before, index=before.index + 1), command)
+
+    known = update_balancers(before, drained, command).balancers["web"]
+
+    assert (known.writers, known.switchovers) == ({"http": "n2:80"}, {})
 
 
 def test_switchover_of_the_only_promoted_instance_waits_only_for_the_move_pause():
@@ -134,6 +250,7 @@ def test_switchover_of_the_only_promoted_instance_waits_only_for_the_move_pause(
 
     cluster.promote(N3)
     assert cluster.modes()["n2:80"] == "drain"
+    assert paused(cluster) == [N2, N3]
     cluster.world.run(3.0)
 
     assert writer(cluster) == "n3:80"

@@ -8,10 +8,12 @@ from pathlib import Path
 
 from scripts.lab.host import LabError
 from tests.lab.databases.faults import FAULTS, POSTGRESQL_FAULTS
+from tests.lab.databases.howto_kinds import GALERA, REDIS
 from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import MANAGERS
 from tests.lab.databases.site import running_site
 
+ALL_KINDS = KINDS | {"galera": GALERA, "redis": REDIS}
 ALL_FAULTS = FAULTS | POSTGRESQL_FAULTS
 
 
@@ -19,7 +21,7 @@ def main(arguments: list[str]) -> None:
     """Run each selected fault on each selected database and manager."""
     parser = argparse.ArgumentParser("scripts/bench databases", description=__doc__)
     parser.add_argument("-n", type=int, default=3, help="runs of each fault")
-    parser.add_argument("--only", nargs="+", choices=KINDS, default=list(KINDS))
+    parser.add_argument("--only", nargs="+", choices=ALL_KINDS, default=list(ALL_KINDS))
     parser.add_argument(
         "--faults", nargs="+", choices=ALL_FAULTS, default=list(ALL_FAULTS)
     )
@@ -31,6 +33,8 @@ def main(arguments: list[str]) -> None:
             # Patroni is compared with the built-in agent, which Pacemaker cannot run.
             if manager == ("pacemaker" if kind == "postgresql" else "patroni"):
                 continue
+            if kind == "galera" and manager != "clusterd":
+                continue  # It needs a declared load balancer.
             faults = (each for each in options.faults if each in known)
             left = [each for each in faults for _ in range(options.n)]
             while left:
@@ -41,7 +45,7 @@ def _run(kind: str, manager: str, left: list[str]) -> None:
     """Take faults from `left` until one leaves the cluster unusable."""
     directory = Path(tempfile.mkdtemp(prefix="clusterd-databases-"))
     label = f"{kind:14} {manager:10}"
-    with running_site(directory, KINDS[kind], MANAGERS[manager]()) as site:
+    with running_site(directory, ALL_KINDS[kind], MANAGERS[manager]()) as site:
         while left:
             fault = left.pop(0)
             try:

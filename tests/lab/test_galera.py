@@ -13,6 +13,7 @@ from tests.lab.galera import TIMEOUT, is_serving, run_galera, skip_reason, sql
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.databases,
+    pytest.mark.long,  # A variation of the how-to's test.
     pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
 ]
 

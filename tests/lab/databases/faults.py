@@ -42,7 +42,13 @@ def fall_behind(site, replica):
 def move(site):
     """Let the manager choose the target: `pgsql` allows only one of the replicas."""
     primary = site.primary()
-    site.manager.move(primary, site.kind.moves)
+    if site.kind.serving_host:
+        for verb in ("drain", "enable"):
+            shell(
+                primary, f"clusterctl lb {verb} {site.kind.moves} {primary.name} --wait"
+            )
+    else:
+        site.manager.move(primary, site.kind.moves)
     site.await_service()
     assert site.primary() not in (primary, None)
 

@@ -39,6 +39,8 @@ class Kind:
     servers: int = 3
     moves: str = "db"
     """The resource whose move changes the server at the address."""
+    serving_host: str = ""
+    """Behind a load balancer: prints the name of the host that answers."""
 
 
 def _asynchronous_example():
@@ -108,11 +110,6 @@ _PREPARE_PGSQL = f"""
 {_ASYNCHRONOUS}  # This agent manages both settings.
 sed -i /primary_conninfo/d {_PG_CONFIG}/conf.d/cluster.conf
 install -d -o postgres -m 700 /var/lib/pgsql /var/lib/pgsql/tmp
-"""
-
-_PREPARE_REDIS = """
-printf '%s\\n' 'bind 0.0.0.0' 'protected-mode no' 'appendonly yes' \\
-    'repl-diskless-sync-delay 0' >>/etc/redis/redis.conf
 """
 
 _MYSQL = {
@@ -195,17 +192,6 @@ KINDS = {
         lock=_PGSQL_LOCK,
         **_PG,
     ),
-    "redis": Kind(
-        configuration=_configuration("redis", {"wait_last_known_master": True}),
-        setup=[(ALL, _PREPARE_REDIS)],
-        protocol="redis",
-        create="",
-        read=f"redis-cli -h {VIP} smembers t",
-        followers="redis-cli info replication | grep -c state=online",
-        is_follower="redis-cli info replication | grep -q master_link_status:up",
-        process="redis-server",
-        rebuild="",
-    ),
     "mysql": Kind(
         configuration=_configuration("mysql", _MYSQL | _ACCOUNTS),
         setup=[(ALL, _PREPARE_MYSQL.replace("SETTINGS", _REPLICATION))],
@@ -214,7 +200,7 @@ KINDS = {
         " | grep -qx 2",
         **_MARIADB,
     ),
-    "galera": Kind(
+    "heartbeat-galera": Kind(
         configuration=_configuration(
             "galera",
             _MYSQL

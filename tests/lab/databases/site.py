@@ -75,7 +75,11 @@ class Site:
             self._writer.send_signal(signal.SIGCONT)
 
     def primary(self):
-        """Return the one live host that has the address, or None."""
+        """Return the one live host that serves the address, or None."""
+        if self.kind.serving_host and self._writer:  # It uses the writer's account.
+            script = f"{self.kind.serving_host} || true"
+            name = call(*self.hosts.rack.on_switch, "sh", "-c", script)
+            return self.hosts.hosts.get(name.strip())
         alive = (each for each in self.hosts.rack.hosts if each.pid is not None)
         found = [e for e in alive if f" {VIP}/" in self._output(e, "ip -4 -o address")]
         return found[0] if len(found) == 1 else None

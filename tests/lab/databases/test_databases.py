@@ -144,9 +144,9 @@ def crash_a_primary_with_a_full_disk(site):
     shell(former, "until clusterctl status | grep -q 'is full'; do sleep 1; done")
 
 
-@pytest.mark.long_except("redis-5", "mysql-5")
+@pytest.mark.long_except("mysql-5")
 @pytest.mark.parametrize(
-    ("name", "may_lose"), [("pgsql", 0), ("galera", 0), ("redis", 5), ("mysql", 5)]
+    ("name", "may_lose"), [("pgsql", 0), ("heartbeat-galera", 0), ("mysql", 5)]
 )
 def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_path):
     """Asynchronous replication may lose the writes that were in transit."""
@@ -166,11 +166,6 @@ def test_database_fails_over_and_the_former_primary_rejoins(name, may_lose, tmp_
         assert site.result().lost <= may_lose
         # The former primary also gets the writes that it missed.
         assert replicated < site.await_copies()
-        if name == "redis":  # Its agent starts the server with `su`, in a session.
-            faults.reboot(site)
-            history = shell(site.primary(), "clusterctl history")
-            assert "system shutdown" in history
-            assert "failed on" not in history[history.index("system shutdown") :]
 
 
 @pytest.mark.long

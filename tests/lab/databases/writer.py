@@ -55,7 +55,10 @@ class MySql:
         self._exchange(1, login)
 
     def write(self, number):
-        self._exchange(0, b"\x03INSERT INTO shop.t VALUES (%d)" % number)
+        self.execute(b"INSERT INTO shop.t VALUES (%d)" % number)
+
+    def execute(self, statement):
+        self._exchange(0, b"\x03" + statement)
 
     def _exchange(self, sequence, body):
         self._stream.write(struct.pack("<I", len(body) | sequence << 24) + body)
@@ -73,11 +76,15 @@ class Redis:
 
     def __init__(self, stream):
         self._stream = stream
+        self._exchange(b"AUTH CHANGE-ME", b"+OK")
 
     def write(self, number):
-        self._stream.write(b"SADD t %d\r\n" % number)
+        self._exchange(b"SADD t %d" % number, b":1")
+
+    def _exchange(self, command, expected):
+        self._stream.write(command + b"\r\n")
         self._stream.flush()
-        if (answer := self._stream.readline()) != b":1\r\n":
+        if (answer := self._stream.readline()) != expected + b"\r\n":
             raise ConnectionError(answer)
 
 

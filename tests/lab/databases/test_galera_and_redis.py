@@ -1,0 +1,115 @@
+"""The how-tos for Galera and Redis work as printed, under a writing client."""
+
+import contextlib
+import subprocess
+import sys
+
+import pytest
+
+from scripts.lab.cluster import ROOT
+from scripts.lab.topology import VIP
+from tests.lab.databases import faults
+from tests.lab.databases.howto_kinds import (
+    GALERA,
+    GALERA_PAGE,
+    REDIS,
+    REDIS_PAGE,
+    SMALL_MARIADB,
+)
+from tests.lab.databases.managers import Clusterd
+from tests.lab.databases.site import empty_site
+from tests.lab.howto.debian_cluster import form_cluster
+from tests.lab.howto.page import TIMEOUT, follow, section, shell
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.databases,
+    pytest.mark.usefixtures("systemd"),
+]
+
+
+@contextlib.contextmanager
+def transactions(site):
+    """Run transactions during the block, and check that none fails or is lost."""
+    program = [sys.executable, "-m", "tests.lab.databases.transactions", VIP]
+    command = [*site.hosts.rack.on_switch, "env", "-C", ROOT, *program]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True) as clients:
+        assert clients.stdout.readline()
+        yield
+        rows = set(clients.communicate(timeout=TIMEOUT)[0].split())
+    assert clients.returncode == 0
+    assert set() < rows <= site.stored()
+
+
+def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_path):
+    with (
+        empty_site(tmp_path, GALERA, Clusterd()) as site,
+        contextlib.ExitStack() as running,
+    ):
+        hosts = site.hosts
+        form_cluster(hosts)
+        hosts.on_all(SMALL_MARIADB)
+        n1, n2, n3 = hosts.rack.hosts
+        shell(n1, "rm -r /var/lib/mysql/*")  # The agent must create the system tables.
+
+        def transactions_begin():
+            assert site.primary() is n1
+            running.enter_context(transactions(site))
+
+        def transactions_end():
+            running.close()
+            assert site.primary() is n2
+
+        def writer_fails():
+            assert site.primary() is n2
+            n2.power_off()
+            site.await_service()
+
+        def all_fail():
+            """n2 has missed writes, so it must not bootstrap."""
+            for each in (n1, n3):
+                each.power_off()
+            site.boot(n2, n3)
+            waits = "clusterctl status -o json | grep -q 'waiting for n1, whose data'"
+            shell(n2, f"until {waits}; do sleep 0.5; done")
+            assert site.primary() is None
+            site.boot(n1)
+            assert site.result().lost == 0
+            site.await_copies()
+
+        hooks = {
+            "started": site.start_writing,
+            "transactions-begin": transactions_begin,
+            "transactions-end": transactions_end,
+            "writer-fails": writer_fails,
+            "all-fail": all_fail,
+        }
+        follow(section(GALERA_PAGE), hosts.hosts, hooks)
+
+
+def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
+    with empty_site(tmp_path, REDIS, Clusterd()) as site:
+        form_cluster(site.hosts)
+
+        def primary_fails():
+            former, replicated = site.primary(), site.await_copies()
+            faults.power_cut(site)
+            site.await_whole()
+            shell(former, "clusterctl wait")  # A changed score counts after a delay.
+            site.await_whole()
+            assert site.primary() is not former
+            assert site.result().lost <= 5  # Those that were in transit.
+            assert replicated < site.await_copies()
+
+        def primary_reboots():
+            faults.reboot(site)  # The agent starts the server with `su`, in a session.
+            history = shell(site.primary(), "clusterctl history")
+            assert "failed on" not in history[history.index("system shutdown") :]
+
+        hooks = {
+            "started": site.start_writing,
+            "primary-fails": primary_fails,
+            "primary-reboots": primary_reboots,
+        }
+        follow(section(REDIS_PAGE), site.hosts.hosts, hooks)

@@ -19,13 +19,20 @@ from tests.lab.databases.howto_kinds import (
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import empty_site
 from tests.lab.howto.debian_cluster import form_cluster
-from tests.lab.howto.page import TIMEOUT, follow, section, shell
+from tests.lab.howto.page import TIMEOUT, follow, scripts, section, shell
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.databases,
     pytest.mark.usefixtures("systemd"),
 ]
+
+
+def follow_page(page, hosts, hooks):
+    """Carry out a how-to, with its installation on all hosts at once."""
+    installation, rest = section(page).split("\n## Start it\n")
+    for names, script in scripts(installation):
+        hosts.on_all(script, names)
+    follow(rest, hosts.hosts, hooks)
 
 
 @contextlib.contextmanager
@@ -42,6 +49,7 @@ def transactions(site):
     assert set() < rows <= site.stored()
 
 
+@pytest.mark.databases
 def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_path):
     with (
         empty_site(tmp_path, GALERA, Clusterd()) as site,
@@ -85,9 +93,10 @@ def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_pa
             "writer-fails": writer_fails,
             "all-fail": all_fail,
         }
-        follow(section(GALERA_PAGE), hosts.hosts, hooks)
+        follow_page(GALERA_PAGE, hosts, hooks)
 
 
+@pytest.mark.light  # It mostly waits for the agent.
 def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
     with empty_site(tmp_path, REDIS, Clusterd()) as site:
         form_cluster(site.hosts)
@@ -112,4 +121,4 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             "primary-fails": primary_fails,
             "primary-reboots": primary_reboots,
         }
-        follow(section(REDIS_PAGE), site.hosts.hosts, hooks)
+        follow_page(REDIS_PAGE, site.hosts, hooks)

@@ -170,7 +170,8 @@ def _executed(command: str) -> list[str]:
             return [words[0], *_IN_SCRIPT.findall(_QUOTED.sub("x", script))]
         case ["runuser", *_] if "--" in words:
             return [words[0], *_executed(shlex.join(words[words.index("--") + 1 :]))]
-    return words[:1]
+        case _:
+            return words[:1]
 
 
 def mount_points(configuration: Configuration) -> tuple[str, ...]:

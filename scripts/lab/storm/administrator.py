@@ -236,9 +236,14 @@ class Administrator:
             status = site.read("status")
             if status["failures"] and status["activity"] == "stable":
                 site.ctl("cleanup --yes --no-wait")
-            found = [f"false alarm: {each['text']}" for each in status["problems"]]
+            # The faults of earlier rounds leave a link flapping for some minutes.
+            shown = (e for n in site.voters for e in site.ask(n, "status")["problems"])
+            links = [each for each in shown if each["kind"] == "link-impaired"]
+            flapping = {e["what"] for e in links if e["text"].endswith("is flapping")}
+            others = (e for e in status["problems"] if e["what"] not in flapping)
+            found = [f"false alarm: {each['text']}" for each in others]
             found += ["the cluster is not stable"] * (status["activity"] != "stable")
-            unresolved = alerts.unresolved() if alerts else ()
+            unresolved = alerts.unresolved(flapping) if alerts else ()
             return found + [f"no alert has ended {each}" for each in unresolved]
 
         await_clean(site, when, problems, timeout=self._runner.timeout, hold=1.0)

@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from collections.abc import Collection
 from pathlib import Path
 
 from scripts.lab.storm.workload import Tree
@@ -26,8 +27,8 @@ class Alerts:
         merged = ((each, *each.get("more", ())) for each in map(json.loads, lines))
         return [each for alerts in merged for each in alerts if each["kind"] in kinds]
 
-    def unresolved(self) -> list[str]:
-        """Return the problems whose end has not been reported."""
+    def unresolved(self, lasting: Collection[str] = ()) -> list[str]:
+        """Return the problems whose end has not been reported, except of `lasting`."""
         begun, ended = (
             Counter(
                 (each["problem"]["kind"], each["problem"]["what"])
@@ -35,4 +36,8 @@ class Alerts:
             )
             for kind in ("problem", "resolved")
         )
-        return [f"{kind} of {what}" for kind, what in begun.keys() - ended.keys()]
+        return [
+            f"{kind} of {what}"
+            for kind, what in begun.keys() - ended.keys()
+            if what not in lasting
+        ]

@@ -7,6 +7,7 @@ import shutil
 import socket
 import ssl
 import threading
+import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
@@ -75,6 +76,8 @@ class _Handler(BaseHTTPRequestHandler):
         elif self.path == "/slow":
             member.entered.set()
             member.released.wait(30)
+        elif self.path == "/next-tick":
+            time.sleep(0.03)
         seen = {"member": member.name, "source": self.source}
         body = json.dumps({**seen, "headers": self.headers.items()}).encode()
         self.send_response(status)
@@ -94,6 +97,8 @@ class Member(ThreadingHTTPServer):
     """An HTTP server that responds with its name and the headers it received.
 
     `/health` has the status `health`. `/slow` sets `entered` and waits for `released`.
+    `/next-tick` responds in a later tick of the kernel's clock than the request came,
+    so that `TcpSocket.has_replied` is sure to be true.
     """
 
     request_queue_size = 128

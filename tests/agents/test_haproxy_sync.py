@@ -234,8 +234,8 @@ def test_switchover_closes_quiet_connections_and_holds_back_new_ones(
 ) -> None:
     proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE))
     idle, running = proxy.connect(PORT), proxy.connect(PORT)
-    for each in (idle, idle, idle, running):
-        ask(each)
+    ask(idle, "/next-tick")
+    ask(running)
     running.request("POST", "/slow")
     assert a.entered.wait(10)
 
@@ -249,7 +249,7 @@ def test_switchover_closes_quiet_connections_and_holds_back_new_ones(
     assert [
         read_response(running).member,
         ask(running).member,
-        ask(running).member,
+        ask(running, "/next-tick").member,
     ] == ["a"] * 3
     wait_until("no session", lambda: not proxy.sync().busy)
     assert not is_readable(new)

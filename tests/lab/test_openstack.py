@@ -76,12 +76,13 @@ def test_compute_nodes_boot_instances_without_database_access(cloud: Cloud) -> N
         cloud.query(controller, "SELECT 1", BACKEND_VIP)
 
 
-def test_standby_of_the_writer_fails_only_open_transactions(cloud: Cloud) -> None:
+@pytest.mark.parametrize("attempt", range(3))
+def test_standby_of_the_writer_loses_no_boot(cloud: Cloud, attempt: int) -> None:
     result = SCENARIOS["standby"](cloud)
 
-    print(result.describe())  # noqa: T201
-    assert result.boots > result.lost_boots
-    assert not result.lost
+    print(f"standby {attempt + 1}: {result.describe()}")  # noqa: T201
+    assert result.boots
+    assert (result.lost, result.lost_boots) == (0, 0)
     assert result.is_one_interruption
 
 

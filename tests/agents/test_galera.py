@@ -241,6 +241,29 @@ def test_failed_join_reports_its_cause(
 
 
 @pytest.mark.long
+def test_server_that_dies_during_a_transfer_is_not_reported_as_slow(
+    nodes: tuple[Resource, Resource], folder: Path
+) -> None:
+    first, second = nodes
+    tool = folder / "wsrep_sst_fatal"
+    tool.write_text(
+        '#!/bin/sh\nwhile [ "$1" != --parent ]; do shift; done\n'
+        'kill -KILL "$2"\nsleep 600\n'
+    )
+    tool.chmod(0o755)
+    surroundings = {**(second.extra or {}), "PATH": f"{folder}:{PATH}"}
+    joiner = replace(second, extra=surroundings).having(
+        extra_args="--wsrep-sst-method=fatal"
+    )
+    _must(first, "start")
+    _must(joiner, "start")
+    _must(first, "promote")
+    reason = joiner.run("promote", timeout=60).reason
+    assert "is gone" in reason
+    assert "timeout" not in reason
+
+
+@pytest.mark.long
 def test_prepared_transactions_without_a_binlog_do_not_prevent_start(
     nodes: tuple[Resource, Resource], board: Cluster
 ) -> None:

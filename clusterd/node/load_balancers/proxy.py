@@ -30,6 +30,7 @@ from clusterd.node.load_balancers.switchover import SwitchoverTimer
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.load_balancers.followed import address_holder, running_proxy
 from clusterd.state.load_balancers.servers import proxy_spec
+from clusterd.state.load_balancers.writers import with_overdue_report
 from clusterd.state.replicated import Replicated
 
 SYNC_TIMEOUT = 30.0
@@ -171,6 +172,9 @@ class ProxySyncer:
         call = proxy_call(state, balancer, self._node) if goal.started else None
         if call is not None:
             call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
+        if since := self._switchovers.abandoned(known, now):
+            ended = with_overdue_report(state, balancer, self._node, since)
+            self._spec = proxy_spec(ended, balancer.name, self._node) or self._spec
         spec = self._switchovers.begin_sync(self._spec, known, now)
         return SyncProxy(spec=spec, call=call)
 

@@ -7,6 +7,10 @@ from clusterd.model.balancer_state import BalancerState
 from clusterd.model.proxy import ProxySpec, ServerMode
 from clusterd.state.load_balancers.writers import SWITCHOVER_GRACE, switchover_limit
 
+ABANDON_AFTER = SWITCHOVER_GRACE + 2.0
+"""Seconds beyond the limit at which a node no longer waits for the log to end a
+switchover. Without quorum, as in a pair that has lost a node, no entry ever would."""
+
 
 class SwitchoverTimer:
     """Times the switchovers of one load balancer, from their first local sync."""
@@ -36,9 +40,19 @@ class SwitchoverTimer:
         ]
         return replace(spec, servers=tuple(servers))
 
+    def abandoned(self, known: BalancerState, now: float) -> int:
+        """Return the log index up to which this node ends switchovers by itself."""
+        late = [
+            since
+            for since in known.switchovers.values()
+            if now >= self._cut_at.get(since, now) + ABANDON_AFTER
+        ]
+        return max(late, default=0)
+
     def delays(self, now: float) -> list[float]:
         """Return the seconds until each limit that the latest sync has not enforced."""
-        times = [t for e in self._cut_at.values() for t in (e, e + SWITCHOVER_GRACE)]
+        steps = (0.0, SWITCHOVER_GRACE, ABANDON_AFTER)
+        times = [each + step for each in self._cut_at.values() for step in steps]
         return [max(0.0, each - now) for each in times if each > self._synced_at]
 
     def overdue(self) -> int:

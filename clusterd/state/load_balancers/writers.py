@@ -8,11 +8,12 @@ until no proxy has a connection to it. The nodes keep the time for that.
 
 from dataclasses import replace
 
-from clusterd.model.balancer_state import BalancerState
+from clusterd.model.balancer_state import BalancerState, ProxyReport
 from clusterd.model.format_changes import WRITER_SWITCHOVER_FORMAT
 from clusterd.model.history import HistoryEntry
 from clusterd.model.load_balancer import Algorithm, ListenerProtocol, LoadBalancer, Pool
 from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
 from clusterd.model.proxy import ServerMode
 from clusterd.state.history import entry
 from clusterd.state.load_balancers.followed import (
@@ -92,6 +93,17 @@ def choose_writers(
             known, writers=writers, switchovers=switchovers, revision=state.index
         )
     return known, events
+
+
+def with_overdue_report(
+    state: Replicated, balancer: LoadBalancer, node: NodeName, since: int
+) -> Replicated:
+    """Return `state` as it would be if `node` had reported `since` as overdue."""
+    known = state.balancers[balancer.name]
+    report = known.reports.get(node) or ProxyReport(started=0, attempted=0)
+    reports = {**known.reports, node: replace(report, overdue=since)}
+    known, _ = choose_writers(state, balancer, replace(known, reports=reports), 0.0)
+    return replace(state, balancers={**state.balancers, balancer.name: known})
 
 
 def _is_switching(

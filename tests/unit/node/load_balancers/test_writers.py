@@ -13,8 +13,10 @@ from tests.unit.node.load_balancers.cluster import (
     NODES,
     PROMOTABLE,
     Cluster,
+    configuration,
     text,
 )
+from tests.unit.node.pairs import other, pair, power_off
 
 SINGLE = "protocol: tcp\nalgorithm: single\ncheck: {interval: 1s}\n"
 FOLLOWED = f"{SINGLE}members: [{{resource: app-clone}}]"
@@ -209,6 +211,31 @@ def test_switchover_ends_without_a_proxy_that_does_not_answer():
 
     assert paused(cluster) == []
     assert cluster.state.balancers["web"].writers == {"http": "n2:80"}
+
+
+def test_survivor_of_a_pair_ends_a_switchover_without_quorum():
+    world = pair("")
+    world.configure(N1, configuration(text(FIXED, resources="")))
+    world.run(3.0)
+    holder = next(n for n, e in world.computers.items() if "web" in e.active)
+    proxy = world.computers[holder].proxies["web"]
+    proxy.connections["http/10.0.0.2:80"] = 20
+    world.request(holder, SetDrain(balancer="web", target="10.0.0.2:80"))
+    world.run(0.5)
+
+    power_off(world, other(holder))
+    world.run(6.0)
+    assert proxy.written.paused
+    world.run(1.0)
+
+    ready = [name for name, mode in proxy.modes.items() if mode.value == "ready"]
+    assert (ready, proxy.written.paused) == (["http/10.0.0.3:80"], ())
+    assert proxy.cut == ["http/10.0.0.2:80"]
+
+    world.start(other(holder))
+    world.run(10.0)
+    known = world.state(holder).balancers["web"]
+    assert (known.writers, known.switchovers) == ({"http": "10.0.0.3:80"}, {})
 
 
 def test_clients_of_a_writer_without_a_successor_do_not_wait_forever():

@@ -107,9 +107,13 @@ class Proxy:
         """Send a request; return the client's and the member's socket."""
         client = self.begin_connect(ip, port)
         client.sendall(sent)
-        member = self._stack.enter_context(self._member.accept()[0])
+        member = self.accept()
         assert member.recv(4096).startswith(b"POST")
         return client, member
+
+    def accept(self) -> socket.socket:
+        """Return the member's socket of the next connection from the proxy."""
+        return self._stack.enter_context(self._member.accept()[0])
 
     def begin_gate(self) -> Future[Outcome]:
         """Run `gate` in the background; return when it is waiting."""
@@ -308,6 +312,30 @@ def test_session_of_a_single_pool_is_closed_once_it_is_answered_and_quiet() -> N
 
         result = result_of(gate.result())
         assert (result["closed"], result["cut"]) == (2, 0)
+
+
+def test_client_that_waits_for_the_next_writer_is_not_reset_as_idle() -> None:
+    pools = [replace(e, algorithm=Algorithm.SINGLE) for e in _spec(0).balancer.pools]
+    with running_proxy(pools=tuple(pools)) as proxy:
+        file = Path(proxy.resource.parameters["CRM_meta_spec"])
+        codec = Codec[ProxySpec](ProxySpec)
+        spec = codec.decode(file.read_bytes())
+        file.write_bytes(codec.encode(replace(spec, paused=("tcp",))))
+        assert proxy.resource.run("sync").code == 0
+        waiting = proxy.begin_connect(IPV4, TCP)
+        assert select.select([], [waiting], [], TIMEOUT)[1]
+
+        gate = proxy.begin_gate()
+        assert not select.select([waiting], [], [], 2 * IDLE_AFTER)[0]
+        file.write_bytes(codec.encode(spec))
+        assert proxy.resource.run("sync").code == 0
+
+        member = proxy.accept()
+        member.sendall(b"hello")
+        assert waiting.recv(5) == b"hello"
+        member.close()
+        waiting.close()
+        assert result_of(gate.result())["cut"] == 0
 
 
 def test_ungate_is_idempotent_and_needs_no_running_proxy() -> None:

@@ -169,7 +169,8 @@ class Gate:
     ) -> None:
         """Wait until no reachable client is busy, and reset the idle connections.
 
-        A session on `writer_ports` ends once it is quiet, as in a switchover.
+        A session on `writer_ports` ends once it is quiet, as in a switchover. A client
+        without a stream is not idle there: it waits in the accept queue for a writer.
         """
         lost = {e.id for e in self._connections(sockets, ports) if _is_unreachable(e)}
         while time.monotonic() < until:
@@ -179,9 +180,9 @@ class Gate:
                 return
             # Without the streams, or without resets, all that helps is to wait.
             with suppress(OSError):
-                quiet = [e for e in remaining if e.port in writer_ports and is_quiet(e)]
-                _reset_silent(sockets, quiet, result)
-                if all(map(_is_silent, remaining)):
+                sessions = [each for each in remaining if each.port in writer_ports]
+                _reset_silent(sockets, list(filter(is_quiet, sessions)), result)
+                if not sessions and all(map(_is_silent, remaining)):
                     streams = self._streams()
                     if not any(_client_of(each) in streams for each in remaining):
                         _reset_silent(sockets, remaining, result)

@@ -338,6 +338,28 @@ def test_client_that_waits_for_the_next_writer_is_not_reset_as_idle() -> None:
         assert result_of(gate.result())["cut"] == 0
 
 
+def test_connection_that_looks_answered_is_kept_until_haproxy_has_accepted_it() -> None:
+    """About one in 500 waiting clients looks so; here another listener answers it."""
+    pools = [replace(e, algorithm=Algorithm.SINGLE) for e in _spec(0).balancer.pools]
+    with running_proxy(pools=tuple(pools)) as proxy:
+        file = Path(proxy.resource.parameters["CRM_meta_spec"])
+        codec = Codec[ProxySpec](ProxySpec)
+        spec = codec.decode(file.read_bytes())
+        listeners = tuple(replace(e, port=e.port + 1) for e in spec.balancer.listeners)
+        balancer = replace(spec.balancer, listeners=listeners)
+        file.write_bytes(codec.encode(replace(spec, balancer=balancer)))
+        server = proxy.listen(proxy.hosts.server, IPV4, TCP + 1)
+        client = proxy.begin_connect(IPV4, TCP + 1)
+
+        with server.accept()[0] as accepted:
+            gate = proxy.begin_gate()
+            accepted.sendall(b"ok")
+            assert client.recv(2) == b"ok"
+            assert not select.select([client], [], [], 2 * IDLE_AFTER)[0]
+
+        assert result_of(gate.result())["closed"] == 0
+
+
 def test_ungate_is_idempotent_and_needs_no_running_proxy() -> None:
     with running_proxy() as proxy:
         result_of(proxy.resource.run("gate"))

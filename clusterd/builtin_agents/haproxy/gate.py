@@ -181,7 +181,11 @@ class Gate:
             # Without the streams, or without resets, all that helps is to wait.
             with suppress(OSError):
                 sessions = [each for each in remaining if each.port in writer_ports]
-                _reset_silent(sockets, list(filter(is_quiet, sessions)), result)
+                if quiet := list(filter(is_quiet, sessions)):
+                    # A handshake that spans a clock tick looks like a response.
+                    streams = self._streams()
+                    accepted = [each for each in quiet if _client_of(each) in streams]
+                    _reset_silent(sockets, accepted, result)
                 if not sessions and all(map(_is_silent, remaining)):
                     streams = self._streams()
                     if not any(_client_of(each) in streams for each in remaining):

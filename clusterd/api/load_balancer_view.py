@@ -1,6 +1,6 @@
 """Combine a load balancer's cluster state with live HAProxy statistics, for the API."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import cast
 
 from clusterd.api.lbaas.objects import stored_tree
@@ -31,6 +31,7 @@ from clusterd.state.load_balancers.followed import (
     proxy_nodes,
 )
 from clusterd.state.load_balancers.servers import PoolServer, can_serve, iter_servers
+from clusterd.state.load_balancers.writers import with_overdue_report
 from clusterd.state.replicated import Replicated
 
 _Rows = Mapping[tuple[str, str], ProxyRow]
@@ -66,6 +67,7 @@ def balancer_document(
     expiry = {} if seen_by is None else statistics[seen_by].certificates
     listeners = [_listener(each, own, expiry) for each in balancer.listeners]
     used = {name for each in listeners for name in each["pools"]}
+    successors = _successors(state, balancer, holder)
     pools: list[PoolDocument] = [
         {
             "name": pool.name,
@@ -74,7 +76,7 @@ def balancer_document(
             "used": pool.name in used,
             "selects_role": pool.selects_role,
             "members": [
-                _member(pool, each, own, rows)
+                _member(pool, each, own, rows, successors)
                 for each in iter_servers(state, known, pool)
             ],
         }
@@ -112,6 +114,17 @@ def summary_of(document: LoadBalancerDocument) -> LoadBalancerSummary:
     """Return the document without its listeners and pools."""
     keys = LoadBalancerSummary.__annotations__
     return cast("LoadBalancerSummary", {k: v for k, v in document.items() if k in keys})
+
+
+def _successors(
+    state: Replicated, balancer: LoadBalancer, holder: NodeName | None
+) -> set[tuple[str, str]]:
+    """Return the pool and name of each next writer for which clients are waiting."""
+    known = state.balancers[balancer.name]
+    if holder is None or not known.switchovers:
+        return set()
+    ended = with_overdue_report(state, balancer, holder, state.index)
+    return {*ended.balancers[balancer.name].writers.items()} - {*known.writers.items()}
 
 
 def _lacks_instance(state: Replicated, pools: list[PoolDocument]) -> bool:
@@ -198,13 +211,18 @@ def _listener(
 
 
 def _member(
-    pool: Pool, server: PoolServer, own: _Rows, others: Mapping[NodeName, _Rows]
+    pool: Pool,
+    server: PoolServer,
+    own: _Rows,
+    others: Mapping[NodeName, _Rows],
+    successors: Collection[tuple[str, str]],
 ) -> PoolServerDocument:
     key = (pool.name, identifier(server.name))
     row = own.get(key)
     health = _health(row)
     # Right after a change of mode, a proxy may still have the server in maintenance.
     is_enabled = row is not None and not row.status.startswith("MAINT")
+    takes_clients = can_serve(server) or (pool.name, server.name) in successors
     return {
         "name": server.name,
         "address": server.address,
@@ -217,7 +235,7 @@ def _member(
         "health": health,
         "reason": _reason(server, row if health == "down" else None),
         "since": 0 if row is None else row.since,
-        "usable": can_serve(server) and is_enabled and health != "down",
+        "usable": takes_clients and is_enabled and health != "down",
         "traffic": _traffic(row),
         "disagree": {
             node: other

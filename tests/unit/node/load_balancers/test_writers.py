@@ -4,7 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.api.load_balancer_view import balancer_document
 from clusterd.state.command import SetDrain
+from clusterd.state.haproxy_reports import ProxyRow, ProxyStatistics
 from clusterd.state.load_balancers.commands import set_drain
 from clusterd.state.load_balancers.update import update_balancers
 from tests.unit.node.harness import N1, N2, N3
@@ -184,6 +186,21 @@ def test_writer_that_fails_during_a_switchover_is_cut_off(fail):
     cluster.world.run(8.0)
 
     assert (writer(cluster), cluster.proxy(N3).cut) == ("n2:80", ["http/n1:80"])
+
+
+def test_load_balancer_is_not_shown_as_down_while_clients_wait_for_a_successor():
+    cluster = busy_cluster()
+    rows = [ProxyRow(proxy="http", name=f"{each}:80", status="UP") for each in NODES]
+    statistics = dict.fromkeys(NODES, ProxyStatistics(rows=tuple(rows)))
+    (balancer,) = cluster.state.configuration.load_balancers
+
+    drain(cluster)
+
+    document = balancer_document(cluster.state, balancer, statistics)
+    members = document["pools"][0]["members"]
+    assert paused(cluster) == [N2, N3]
+    assert [each["name"] for each in members if each["usable"]] == ["n2:80"]
+    assert document["state"] == "serving"
 
 
 def test_cancelled_switchover_keeps_the_writer_and_its_connections():

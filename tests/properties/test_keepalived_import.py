@@ -5,6 +5,7 @@ import re
 
 import pytest
 
+from clusterd.config.import_report import Disposition
 from clusterd.config.keepalived.keywords import KEYWORDS
 from clusterd.config.keepalived.source import KeepalivedError
 from tests.unit.config.keepalived.texts import FULL, imported
@@ -65,9 +66,9 @@ def test_damaged_file_gives_a_valid_configuration_or_an_error_with_its_place(see
 
 def _named_lines(found):
     mentioned = re.findall(r"\(line (\d+)\)", found.report)
-    return {each.line for each in found.notes if each.is_loss} | set(
-        map(int, mentioned)
-    )
+    refused = {e.line for e in found.notes if e.disposition is Disposition.REFUSED}
+    lost = {each.line for each in found.notes if each.is_loss}
+    return refused | lost | set(map(int, mentioned))
 
 
 def _enclosing(lines, number):

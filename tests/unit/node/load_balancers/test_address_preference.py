@@ -89,7 +89,7 @@ def test_address_stays_while_the_recovery_of_a_flapping_pool_is_not_yet_reported
         cluster.world.run(6.0)
         recover(cluster, "n1")
         cluster.world.run(6.0)
-    assert cluster.state.balancers["web"].reports["n1"].unserved == ("http",)
+    assert list(cluster.state.balancers["web"].reports["n1"].failures) == ["http"]
 
     cluster.world.run(70.0)
 

@@ -60,7 +60,7 @@ async def check_files(
         and (stamps[each.name] or each.name in names)
     }
     findings = file_findings(state, compared, await inspect_files(backend, queries))
-    ok_text = "agents and configuration files are the same on every node"
+    ok_text = "agents and the files in their parameters are the same on every node"
     if live.is_remote:
         ok_text = "this node's managed files are current"
     return check_documents(

@@ -60,7 +60,7 @@ def _summary_row(each: LoadBalancerSummary) -> tuple[Cell, ...]:
         " ".join(address["ip"] for address in each["addresses"]),
         each["holder"] or "",
         " ".join(ports) if len(ports) <= _PORTS_MAX else f"{len(ports)} ports",
-        f"{each['usable']} of {each['members']} up" if is_seen else "",
+        f"{each['usable']} of {each['members']} active" if is_seen else "",
         str(each["sessions"]) if is_seen else "",
         "; ".join(proxy_notes(each)),
     )
@@ -177,7 +177,8 @@ def _usable_share(pool: PoolDocument) -> float:
 def _pool_row(pool: PoolDocument, document: LoadBalancerDocument) -> tuple[Cell, ...]:
     members = pool["members"]
     usable = sum(each["usable"] for each in members)
-    count = Span(f"{usable} of {len(members)} up", Style.PLAIN if usable else Style.BAD)
+    style = Style.PLAIN if usable else Style.BAD
+    count = Span(f"{usable} of {len(members)} active", style)
     is_seen = document["seen_by"] is not None
     return (
         pool["name"],

@@ -43,9 +43,9 @@ Proxies on n1 n2 n3. Health and traffic (since the last reload) are from n1.
 LISTENER  PORT  PROTOCOL  POOLS               OPEN  TOTAL  IN  OUT  ERRORS
 http      80    http      http api (1 route)  5     0      0   0    0
 
-POOL  ALGORITHM    MEMBERS    OPEN
-http  round-robin  1 of 2 up  4
-api   round-robin  2 of 3 up  6
+POOL  ALGORITHM    MEMBERS        OPEN
+http  round-robin  1 of 2 active  4
+api   round-robin  2 of 3 active  6
 
 MEMBER                MODE   HEALTH     FOR   WEIGHT  OPEN  TOTAL  IN    OUT  ERRORS
 http/192.0.2.21:8080  ready  up         1min  3       2     40     2.0K  0    0
@@ -135,7 +135,7 @@ def test_list_includes_a_stopped_load_balancer(run: Run) -> None:
     stored(run, "resource stop web --wait")
     (item,) = json.loads(run("lb list -o json").stdout)["items"]
 
-    assert " ".join(serving.split()) == "web serving 192.0.2.10 n1 80 5 of 5 up 5"
+    assert " ".join(serving.split()) == "web serving 192.0.2.10 n1 80 5 of 5 active 5"
     assert (item["resource"], item["declared"]["state"]) == ("web", "stopped")
     assert run("lb list -o name").stdout == "web\n"
     assert "clusterctl explain web-proxy" in run("lb show web").stdout

@@ -92,7 +92,7 @@ def test_every_page_renders(sites, scene, role):
         ("healthy", "/nodes/n2", "what-if", "one more failure would lose it"),
         ("healthy", "/nodes/n2", "what-if", "start data n3"),
         ("healthy", "/configuration", "text", "+load-balancers:"),
-        ("healthy", "/load-balancers", "balancer-web", "5 of 5 up"),
+        ("healthy", "/load-balancers", "balancer-web", "5 of 5 active"),
         ("failing", "/", "problems", "node n2 is offline"),
         ("failing", "/", "problems", "clusterctl node show n2"),
         ("failing", "/", "column-n2", "offline"),

@@ -15,7 +15,9 @@ from clusterd.octavia_provider.cluster import ObjectDocument, Ports
 TIMEOUT = 10.0
 _BATCH = 40
 """Addresses in one request; uWSGI's default limit for its head is 4 KiB."""
-_FIELDS = [("fields", each) for each in ("id", "project_id", "fixed_ips")]
+_PORT_FIELDS = ("fixed_ips", "device_owner", "device_id")
+_FLOATING_IP = "network:floatingip"
+"""The `device_owner` of a floating IP's port. That port belongs to no project."""
 _LOG = logging.getLogger(__name__)
 
 
@@ -53,7 +55,7 @@ def _session(section: str) -> Any:
 
 
 class Neutron:
-    """A client that only lists ports."""
+    """A client that only lists ports and floating IPs."""
 
     def __init__(self, get: Callable[[str], Any] = _get) -> None:
         self._get = get
@@ -64,10 +66,10 @@ class Neutron:
         found: Ports = {each: {} for each in wanted}
         try:
             for start in range(0, len(wanted), _BATCH):
-                for port in self._list(wanted[start : start + _BATCH]):
+                for port, project in self._owned_ports(wanted[start : start + _BATCH]):
                     for each in port["fixed_ips"]:
                         if (ip := str(ip_address(each["ip_address"]))) in found:
-                            found[ip][each["subnet_id"]] = port["project_id"] or ""
+                            found[ip][each["subnet_id"]] = project
         except Exception as error:  # Those of keystoneauth, or a malformed document.
             raise NeutronError(f"{type(error).__name__}: {error}") from error
         return found
@@ -87,15 +89,32 @@ class Neutron:
             for each in listed
         ]
 
-    def _list(self, addresses: list[str]) -> Iterator[Any]:
-        query = [*_FIELDS, *(("fixed_ips", f"ip_address={e}") for e in addresses)]
+    def _owned_ports(self, addresses: list[str]) -> Iterator[tuple[Any, str]]:
+        """Yield each port with its project, or with that of its floating IP."""
+        filters = [("fixed_ips", f"ip_address={each}") for each in addresses]
+        ports = list(self._list("ports", filters, *_PORT_FIELDS))
+        filters = [
+            ("id", each["device_id"])
+            for each in ports
+            if each["device_owner"] == _FLOATING_IP and not each["project_id"]
+        ]
+        floating = self._list("floatingips", filters) if filters else ()
+        projects = {each["id"]: each["project_id"] for each in floating}
+        for each in ports:
+            yield each, each["project_id"] or projects.get(each["device_id"]) or ""
+
+    def _list(
+        self, collection: str, filters: list[tuple[str, str]], *fields: str
+    ) -> Iterator[Any]:
+        query = [*(("fields", e) for e in ("id", "project_id", *fields)), *filters]
         marker: list[tuple[str, str]] = []
         while True:
-            page = self._get(f"/v2.0/ports?{urlencode(query + marker)}")
-            yield from page["ports"]
-            if not any(each["rel"] == "next" for each in page.get("ports_links", ())):
+            page = self._get(f"/v2.0/{collection}?{urlencode(query + marker)}")
+            yield from page[collection]
+            links = page.get(f"{collection}_links", ())
+            if not any(each["rel"] == "next" for each in links):
                 return
-            marker = [("marker", page["ports"][-1]["id"])]
+            marker = [("marker", page[collection][-1]["id"])]
 
 
 def _addresses(document: ObjectDocument) -> list[str]:

@@ -1,4 +1,4 @@
-"""Neutron's list of ports, with its filter `fixed_ips` and its pagination.
+"""Neutron's lists of ports and floating IPs, with their filters and pagination.
 
 `python neutron.py PORT FILE` serves the ports in a JSON file over HTTP, and the token
 and catalog of Keystone that a client needs for that.
@@ -18,13 +18,20 @@ PAGE = 2
 class FakeNeutron:
     def __init__(self, ports=()) -> None:
         self.ports = list(ports)
+        self.floating_ips = []
         self.is_up = True
 
     def create(self, project: str, subnet: str, address: str) -> None:
         fixed = [{"subnet_id": subnet, "ip_address": address}]
         assert all(each["fixed_ips"] != fixed for each in self.ports), "it is in use"
         port = {"id": str(uuid.uuid4()), "project_id": project, "fixed_ips": fixed}
-        self.ports.append(port)
+        self.ports.append(port | {"device_owner": "", "device_id": ""})
+
+    def create_floating_ip(self, project: str, subnet: str, address: str) -> None:
+        self.create("", subnet, address)
+        self.floating_ips.append({"id": str(uuid.uuid4()), "project_id": project})
+        self.ports[-1]["device_owner"] = "network:floatingip"
+        self.ports[-1]["device_id"] = self.floating_ips[-1]["id"]
 
     def delete(self, address: str) -> None:
         self.ports = [
@@ -35,16 +42,23 @@ class FakeNeutron:
         if not self.is_up:
             raise ConnectionRefusedError
         parts = urlsplit(path)
-        assert parts.path == "/v2.0/ports"
-        query = parse_qs(parts.query)
+        query, name = parse_qs(parts.query), parts.path.removeprefix("/v2.0/")
+        if name == "floatingips":
+            matching = [each for each in self.floating_ips if each["id"] in query["id"]]
+        else:
+            assert name == "ports"
+            matching = [
+                e
+                for e in self.ports
+                if f"ip_address={e['fixed_ips'][0]['ip_address']}" in query["fixed_ips"]
+            ]
         found = [
-            {key: port[key] for key in query["fields"]}
-            for port in sorted(self.ports, key=lambda each: each["id"])
-            if f"ip_address={port['fixed_ips'][0]['ip_address']}" in query["fixed_ips"]
-            and port["id"] > query.get("marker", [""])[0]
+            {key: each[key] for key in query["fields"]}
+            for each in sorted(matching, key=lambda each: each["id"])
+            if each["id"] > query.get("marker", [""])[0]
         ]
         links = [{"rel": "next"}] if len(found) >= PAGE else []
-        return {"ports": found[:PAGE], "ports_links": links}
+        return {name: found[:PAGE], f"{name}_links": links}
 
 
 class _Handler(BaseHTTPRequestHandler):

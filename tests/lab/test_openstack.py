@@ -329,6 +329,20 @@ def test_project_cannot_use_the_member_of_another(cloud, sites) -> None:
     blue.await_online()
 
 
+def test_floating_ip_is_a_member_only_for_its_project(cloud, sites) -> None:
+    red, blue = sites
+    fields = {"address": f"{PROVIDER_NETWORK}.111", "protocol_port": 8081}
+    floating = cloud.create_floating_ip(fields["address"], blue.tenant.project)
+
+    with pytest.raises(RequestError, match="neither a port of this project"):
+        red.tenant.create(red.members, "member", **fields)
+    path = f"{blue.members}/{blue.add(blue.members, 'member', **fields)}"
+
+    blue.tenant.request("DELETE", path)
+    blue.await_online()
+    cloud.api.request("DELETE", "network", f"/v2.0/floatingips/{floating}")
+
+
 def test_tenant_network_is_refused_and_leaves_no_port(sites) -> None:
     api = sites[0].tenant.api
     network = api.create("network", "/v2.0/networks", "network", name="own")

@@ -98,6 +98,8 @@ def follow_ports(
                 owners[ip] = owner
             else:
                 is_suspended |= owners.setdefault(ip, owner) != owner
+                # Two ports without a project can serve different ones.
+                is_suspended |= member.is_suspended and owner == _NO_PROJECT
         return replace(
             member, owners=tuple(sorted(owners.items())), is_suspended=is_suspended
         )

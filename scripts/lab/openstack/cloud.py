@@ -195,6 +195,15 @@ class Cloud(Cluster):
             **fields,
         )
 
+    def create_floating_ip(self, address: str, project: str) -> str:
+        """Give a project a floating IP on the provider network; return its ID."""
+        return self.api.create(
+            *("network", "/v2.0/floatingips", "floatingip"),
+            floating_network_id=self._network,
+            floating_ip_address=address,
+            project_id=project,
+        )
+
     def delete_servers(self) -> None:
         """Delete all instances."""
         for each in self.api.nova("GET", "/servers")["servers"]:
@@ -243,6 +252,7 @@ class Cloud(Cluster):
         flat = {
             "provider:network_type": "flat",
             "provider:physical_network": "provider",
+            "router:external": True,
         }
         self._network = self.api.create(
             "network", "/v2.0/networks", "network", name="provider", shared=True, **flat

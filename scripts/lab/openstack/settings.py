@@ -181,6 +181,7 @@ def _neutron() -> str:
 {_account("nova", "neutron", LOOPBACK)}endpoint_type = internal
 [DEFAULT]
 core_plugin = ml2
+service_plugins = router
 transport_url = rabbit://openstack:{PASSWORD}@{LOOPBACK}:{PORTS["messaging"]}/
 api_workers = 1
 rpc_workers = 1

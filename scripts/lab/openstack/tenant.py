@@ -27,7 +27,7 @@ class Tenant:
             )
             path = f"/v3/projects/{project}/users/{user}/roles/{role}"
             admin.request("PUT", "identity", path)
-        self._project = project
+        self.project = project
         self.api = OpenStack(cloud.lab.client, user=name)
         self.api.timeout = 60.0
         self.api.log_in()
@@ -39,7 +39,7 @@ class Tenant:
         cloud.lab.client.run(
             ["ip", "address", "replace", f"{address}/24", "dev", "eth1"]
         )
-        return cloud.create_port(address, project_id=self._project)
+        return cloud.create_port(address, project_id=self.project)
 
     def request(self, method: str, path: str, body: object = None) -> Document:
         """Send a request to Octavia. Raises RequestError."""

@@ -243,6 +243,38 @@ def test_member_is_suspended_while_its_project_lacks_the_port(rig, caplog):
     assert address not in rig.haproxy
 
 
+def test_floating_ip_is_a_member_only_while_the_project_has_it(rig):
+    rig.neutron.create_floating_ip("blue", SUBNET, FOREIGN)
+    rig.neutron.create_floating_ip("red", SUBNET, UNUSED)
+
+    with pytest.raises(exceptions.UnsupportedOptionError, match="neither a port of"):
+        rig.octavia.create("member", rig.pool, address=FOREIGN, protocol_port=1)
+    rig.add("member", rig.pool, address=UNUSED, protocol_port=1)
+    assert UNUSED in rig.haproxy
+
+    rig.neutron.delete(UNUSED)
+    rig.neutron.create_floating_ip("blue", SUBNET, UNUSED)
+    rig.run()
+    assert UNUSED not in rig.haproxy
+
+
+def test_port_without_a_project_resumes_no_earlier_member(rig):
+    rig.restore(replace(rig.state, format=FORMAT_3))
+    rig.neutron.create("", SUBNET, FOREIGN)
+    rig.add("member", rig.pool, address=FOREIGN, protocol_port=1)
+    finalize = Finalize(format=FORMAT_4, version="0.4.0")
+    rig.site.on_loop(lambda: rig.site.backend.commit(finalize))
+    rig.run()
+    assert FOREIGN in rig.haproxy
+
+    rig.neutron.delete(FOREIGN)
+    rig.run()
+    rig.neutron.create("", SUBNET, FOREIGN)
+    rig.run()
+
+    assert FOREIGN not in rig.haproxy
+
+
 def test_tenant_cannot_keep_an_address_by_breaking_its_load_balancer(rig):
     rig.neutron.create("red", SUBNET, FOREIGN)
     rig.add("healthmonitor", rig.pool, type="TCP", delay=2, timeout=1, max_retries=1)

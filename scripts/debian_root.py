@@ -14,7 +14,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 CACHE = Path(os.environ.get("CLUSTERD_DEBIAN_CACHE", "/var/cache/clusterd-debian"))
-RELEASES = {"12": "bookworm", "13": "trixie"}
+RELEASES = {"11": "bullseye", "12": "bookworm", "13": "trixie"}
 _BUILD_PACKAGES = ("python3-venv", "ca-certificates", "git", "mount")
 _SETTINGS = ("resolv.conf", "hosts", "pip.conf", "ssl/certs/ca-certificates.crt")
 """The files in /etc by which this machine reaches its package indexes."""

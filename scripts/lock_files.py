@@ -1,4 +1,4 @@
-"""Write the lock files that `scripts/prepare` installs; run by `scripts/lock`.
+"""Write the lock files of `scripts/prepare` and the packages; run by `scripts/lock`.
 
 The file of a level has only the packages that the levels before it lack.
 """
@@ -9,6 +9,7 @@ import sys
 import tempfile
 from collections.abc import Iterable
 
+from scripts.packages import cpython
 from scripts.prepare import LEVELS, lock_file
 
 ADDITIONS = {
@@ -37,6 +38,7 @@ def main() -> None:
             _write(level, (each for each in entries if each not in earlier))
             earlier = entries
     _write("openstack", _resolve(["--group=openstack"]))
+    cpython.write_lock()
 
 
 def _resolve(options: Iterable[str]) -> list[str]:

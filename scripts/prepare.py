@@ -67,6 +67,7 @@ SERVICES = {
     "/usr/bin/promtool": "prometheus",
     "/usr/sbin/bird": "bird2",
     "/usr/share/doc/python3-venv": "python3-venv",  # For scripts/deb.
+    "/usr/bin/rpmbuild": "rpm",
 }
 """Services and tools of the level `all`, and their Debian packages.
 

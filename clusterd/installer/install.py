@@ -22,7 +22,7 @@ from clusterd.installer.service import (
 )
 from clusterd.installer.system_files import (
     COMMANDS,
-    DEBIAN_PREFIX,
+    PACKAGE_PREFIX,
     LOCAL,
     NEEDRESTART,
     UFW_PROFILE,
@@ -54,8 +54,8 @@ def install(
             "install the package as `clusterd[web]`",
         )
     manifest = Manifest(root, report)
-    if data.prefix == DEBIAN_PREFIX:
-        # dpkg has installed the files. Earlier copies in /etc would override them.
+    if data.prefix == PACKAGE_PREFIX:
+        # dpkg or RPM has installed the files. Earlier copies in /etc would override them.
         manifest.forget(COMMANDS)
         manifest.forget(NEEDRESTART.parent)
         manifest.forget(UFW_PROFILE.parent)
@@ -102,11 +102,11 @@ def check_target(data: PackageData, root: Path) -> None:
         )
     if not root.is_dir():
         raise InstallerError(f"--root: {root} is not a directory")
-    packaged = root / DEBIAN_PREFIX.relative_to(ROOT) / "bin/clusterd"
-    if data.prefix != DEBIAN_PREFIX and packaged.exists():
+    packaged = root / PACKAGE_PREFIX.relative_to(ROOT) / "bin/clusterd"
+    if data.prefix != PACKAGE_PREFIX and packaged.exists():
         raise InstallerError(
-            "the Debian package of clusterd is installed; nothing was changed",
-            "use /usr/bin/clusterd, or run `apt-get remove clusterd` first",
+            "the system package clusterd is installed; nothing was changed",
+            "use /usr/bin/clusterd, or remove that package first",
         )
 
 

@@ -2,7 +2,7 @@
 
 import hashlib
 import sysconfig
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from importlib import metadata
 from pathlib import Path
 
@@ -12,8 +12,8 @@ from clusterd.installer.errors import InstallerError
 
 COMMANDS = Path("usr/bin")
 """Where the units expect the commands. Paths here are relative to the root."""
-DEBIAN_PREFIX = Path("/usr/lib/clusterd")
-"""Where the Debian package installs the program."""
+PACKAGE_PREFIX = Path("/usr/lib/clusterd")
+"""Where the .deb and the .rpm install the program."""
 NEEDRESTART = Path("etc/needrestart/conf.d/clusterd.conf")
 _NEEDRESTART_EXCEPTION = b"""\
 # A restart of clusterd makes this node's resources fail over. To load updated
@@ -88,6 +88,7 @@ DEBIAN = Layout(
     zsh="vendor-completions",
     firewalld=Path("usr/lib/firewalld"),
 )
+RPM = replace(DEBIAN, units=Path("usr/lib/systemd/system"), zsh="site-functions")
 
 
 def unit_files(data: PackageData, layout: Layout) -> dict[Path, Entry]:

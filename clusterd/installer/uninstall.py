@@ -16,7 +16,7 @@ from clusterd.installer.install import ROOT, check_target
 from clusterd.installer.manifest import Manifest
 from clusterd.installer.service import DAEMON, DRAIN, systemctl, unit_property
 from clusterd.installer.system_files import (
-    DEBIAN_PREFIX,
+    PACKAGE_PREFIX,
     LOCAL,
     scripts_directory,
     system_files,
@@ -45,7 +45,7 @@ def uninstall(
     for link in (root / LOCAL.units).glob("*.wants/*"):
         if link.name in units:
             link.unlink()
-    if data.prefix != DEBIAN_PREFIX:  # Otherwise dpkg removes the files.
+    if data.prefix != PACKAGE_PREFIX:  # Otherwise dpkg or RPM removes the files.
         files = system_files(data, LOCAL, scripts_directory(data))
         report(f"removed {manifest.remove(files, {})} files")
     if is_live:

@@ -12,9 +12,9 @@ from clusterd.host.package_data import PACKAGE_DATA, PackageData, find_package_d
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.install import install
 from clusterd.installer.manifest import MANIFEST
-from clusterd.installer.system_files import DEBIAN_PREFIX
+from clusterd.installer.system_files import PACKAGE_PREFIX
 from clusterd.installer.uninstall import uninstall
-from scripts.build_deb import debian_version
+from scripts.packages.payload import package_version
 from tests.compat.release import released_tree
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -139,7 +139,7 @@ def test_debian_package_removes_the_units_that_would_override_its_own(
 ) -> None:
     install_by_hand(machine)
     shutil.copytree(machine.data.units, machine.root / "lib/systemd/system")
-    machine.data = dataclasses.replace(machine.data, prefix=DEBIAN_PREFIX)
+    machine.data = dataclasses.replace(machine.data, prefix=PACKAGE_PREFIX)
 
     machine.install()
 
@@ -218,7 +218,7 @@ def test_wheel_declares_every_unit_example_agent_and_manual_page() -> None:
 @pytest.mark.skipif(not shutil.which("dpkg"), reason="needs dpkg")
 def test_dpkg_sorts_versions_as_pip_does() -> None:
     ascending = ["0.2.0.dev9+g1", "0.2.0.dev10", "0.2.0a1", "0.2.0rc1", "0.2.0"]
-    versions = [debian_version(e) for e in (*ascending, "0.2.0.post1", "0.2.1.dev1")]
+    versions = [package_version(e) for e in (*ascending, "0.2.0.post1", "0.2.1.dev1")]
 
     for older, newer in zip(versions, versions[1:], strict=False):  # noqa: RUF007
         subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=True)

@@ -1,0 +1,1 @@
+"""Build the system packages. Only the standard library is used."""

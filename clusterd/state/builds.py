@@ -45,11 +45,13 @@ def unavailable_builds(name: str, reason: str, *, old: str = "") -> BuildsDocume
 
 
 def stale_processes(node: BuildsDocument) -> list[str]:
-    """Return the processes that are known not to run the installed build."""
-    installed, running = node["installed"], node["running"]
-    return [
-        e for e in PROCESSES if installed and running.get(e, "") not in ("", installed)
-    ]
+    """Return the processes that are known not to run the installed build.
+
+    A daemon reports none as installed if the directory of its own code is gone, as
+    after a change of Python's minor version.
+    """
+    installed, running = node["installed"], {} if node["manual"] else node["running"]
+    return [e for e in PROCESSES if running.get(e, "") not in ("", installed)]
 
 
 def behind_newest(nodes: Sequence[BuildsDocument]) -> tuple[str, list[str]]:

@@ -43,6 +43,15 @@ def test_coordinator_goes_last_and_a_second_run_does_nothing(fleet, run):
     ]
 
 
+def test_daemon_whose_code_has_moved_is_not_taken_for_current(server, run):
+    server.backend.installations.report("n2")["installed"] = ""
+
+    planned = run(f"{APPLY} --dry-run")
+
+    assert (run("cluster upgrade").code, planned.code) == (10, 10)
+    assert "n2: daemon, guard, runner" in planned.stdout + planned.stderr
+
+
 @pytest.mark.usefixtures("fleet")
 @pytest.mark.parametrize("timing", ["fastest", "ultrafast", "ultrafast,drift=0.05"])
 def test_lease_that_a_reload_can_outlast_gets_a_warning(server, run, timing):

@@ -93,11 +93,13 @@ def add_frontend(
 
 def _add_http_rules(file: ConfigFile, listener: Listener, site: Site) -> None:
     path = listener_path(listener)
-    # Unlike `dst`, this is the real address also after a PROXY header.
-    leaving = f"{{ fc_dst -f {quote(site.leaving_addresses)} }}"
+    # Unlike `dst`, `fc_dst` is the real address also after a PROXY header.
+    address = "dst" if site.is_old_release else "fc_dst"
+    leaving = f"{{ {address} -f {quote(site.leaving_addresses)} }}"
     seconds = listener.timeouts.request or listener.timeouts.client or listener.timeout
     file.add(f"timeout http-request {duration(seconds)}", (*path, "timeout"))
-    file.add("option idle-close-on-response", path)
+    if not site.is_old_release:
+        file.add("option idle-close-on-response", path)
     if listener.hsts:
         header = f"Strict-Transport-Security {quote_format(listener.hsts)}"
         file.add(f"http-after-response set-header {header}", (*path, "hsts"))
@@ -232,7 +234,8 @@ def add_relay(file: ConfigFile, balancer: LoadBalancer, site: Site) -> None:
     file.add("mode http")
     file.add(f"bind {socket} mode 600{owner} accept-proxy")
     file.add(f"timeout client {timeout}")
-    file.add("option idle-close-on-response")
+    if not site.is_old_release:
+        file.add("option idle-close-on-response")
     file.add(f"http-request set-var(txn.pool) req.hdr({_POOL_HEADER})")
     file.add(f"http-request del-header {_POOL_HEADER}")
     file.add(_relay_rule(site))

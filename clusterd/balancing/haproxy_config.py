@@ -1,4 +1,4 @@
-"""Generate the complete haproxy.cfg of one load balancer, for HAProxy 2.6 and newer."""
+"""Generate the complete haproxy.cfg of one load balancer, for HAProxy 2.4 and newer."""
 
 from clusterd.balancing.backends import PEERS_SECTION, add_backend, has_peers
 from clusterd.balancing.config_file import ConfigFile, Line, listener_path, pool_path
@@ -42,10 +42,14 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
     if site.account is not None:
         file.add(f"uid {site.account[0]}")
         file.add(f"gid {site.account[1]}")
-    # HAProxy derives `maxconn` from the lower of this and the hard limit of open files.
-    # A connection takes two descriptors.
-    connections = spec.connection_cap or balancer.connection_budget
-    file.add(f"fd-hard-limit {min(2 * connections, 2**30)}")
+    connections = min(spec.connection_cap or balancer.connection_budget, 2**29)
+    if site.is_old_release:
+        file.add(f"maxconn {connections}")
+        file.add("no strict-limits")
+    else:
+        # HAProxy derives `maxconn` from the lower of this and the hard limit of open
+        # files. A connection takes two descriptors.
+        file.add(f"fd-hard-limit {2 * connections}")
     file.add(f"mworker-max-reloads {_RELOADS_MAX}")
     if site.hard_stop_after:
         file.add(f"hard-stop-after {duration(site.hard_stop_after)}")
@@ -55,7 +59,7 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
         file.add(f"log-tag haproxy-{identifier(balancer.name)}")
     if has_peers(spec):
         file.add(f"localpeer {identifier(spec.node)}")
-    if not balancer.has_raw_lines:
+    if not balancer.has_raw_lines and not site.is_old_release:
         # Only raw lines can use HAProxy's HTTP client. Loading the system's CAs for it
         # takes three quarters of HAProxy's start.
         file.add("httpclient.ssl.verify none")

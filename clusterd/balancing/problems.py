@@ -43,7 +43,10 @@ def find_problems(
         found.setdefault(path, text.strip().rstrip(".")[:_TEXT_MAX])
     if not found:
         found[()] = " ".join(output.split())[-_TEXT_MAX:] or "HAProxy gave no reason"
-    problems = [ProxyProblem(text=text, path=path) for path, text in found.items()]
+    note = ""
+    if site.is_old_release:
+        note = " (HAProxy {}.{}; the setting may need 2.6)".format(*site.release)
+    problems = [ProxyProblem(text=e + note, path=path) for path, e in found.items()]
     return tuple(problems[:PROBLEMS_MAX])
 
 

@@ -7,6 +7,8 @@ VERSION_VARIABLE = "CLUSTERD_VERSION"
 """The environment variable from which a running worker reports its `Site.version`."""
 PEER_FILE = "peers.crt"
 """The name of the copy of `ProxySpec.peer_certificate` in `Site.certificates`."""
+COMPLETE_RELEASE = (2, 6)
+"""The first version of HAProxy that has every keyword of the configuration."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,6 +31,13 @@ class Site:
     """Seconds until an old worker closes its connections; 0: never."""
     cookie_key: str = "hidden"
     version: str = ""
+    release: tuple[int, int] = COMPLETE_RELEASE
+    """The major and minor version of HAProxy."""
+
+    @property
+    def is_old_release(self) -> bool:
+        """Whether the configuration must do without HAProxy's newer keywords."""
+        return self.release < COMPLETE_RELEASE
 
     def secret(self, name: str) -> str:
         """Return the path of the copy of a secret."""

@@ -28,6 +28,7 @@ from clusterd.balancing.site import PEER_FILE, Site
 from clusterd.balancing.syntax import host
 from clusterd.builtin_agents.haproxy.files import ProxyLock, spec_path
 from clusterd.builtin_agents.haproxy.ports import has_reachable_clients, is_occupied
+from clusterd.builtin_agents.haproxy.release import installed_release
 from clusterd.builtin_agents.haproxy.switching import apply_modes, retire_writers
 from clusterd.builtin_agents.haproxy.switchover import (
     listeners_to_resume,
@@ -95,6 +96,7 @@ class DeclaredProxy:
             account=_worker_account(user),
             syslog=syslog if syslog and Path(syslog).is_socket() else "",
             hard_stop_after=hard_stop_after,
+            release=installed_release(call, program),
         )
         self._store = VersionStore(call.file("versions"), self._site)
 

@@ -34,6 +34,7 @@ from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
 from clusterd.host.cgroups import create_resources_cgroup
 from clusterd.host.handover import Handover
 from clusterd.host.realtime import enable_realtime, has_realtime_priority
+from clusterd.host.requirements import kernel_problem
 from clusterd.host.storage_errors import StorageError, is_disk_full
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
@@ -81,6 +82,8 @@ def run(options: argparse.Namespace, handover: Handover) -> None:
             " and address with `clusterctl cluster init` or `join`"
         )
         journal.log(Note(name="option-ignored", level=Level.WARNING, text=text))
+    if problem := "" if options.role else kernel_problem():  # A witness runs no agent.
+        _give_up(problem)
     _raise_open_file_limit()
     cgroup = _cgroup(options.cgroup)
     paths = Paths(
@@ -112,9 +115,7 @@ def run(options: argparse.Namespace, handover: Handover) -> None:
             journal.log(Note(name="disk-space", level=Level.ERROR, text=text))
             time.sleep(FULL_DISK_PAUSE)
             sys.exit(MUST_RESTART)
-        journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(error)))
-        journal.log(_NO_RESTART)
-        sys.exit(CANNOT_RUN)
+        _give_up(str(error))
     except RequestRefusedError as refusal:  # A witness failed to join.
         journal.log(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
         sys.exit(MUST_RESTART)
@@ -251,6 +252,12 @@ def _token_text(given: str) -> str:
 def _raise_open_file_limit() -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES)), hard))
+
+
+def _give_up(reason: str) -> NoReturn:
+    journal.log(Note(name="cannot-run", level=Level.ERROR, text=reason))
+    journal.log(_NO_RESTART)
+    sys.exit(CANNOT_RUN)
 
 
 def _cgroup(given: str | None) -> Path | None:

@@ -25,6 +25,7 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import UNIT_PROGRAM, full_name, template
 from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
+from clusterd.host.requirements import has_cgroups
 from clusterd.host.unit_files import drop_in_directory, real_name
 
 REPEATED_STOP_PREFIX = "clusterd-stop-"
@@ -175,7 +176,8 @@ class UnitLease:
         """Block the unit and send SIGKILL once; return True if nothing was left.
 
         Does not wait and never raises. If the record or the cgroups cannot be read,
-        it kills what it finds and returns False.
+        it kills what it finds and returns False. Without cgroup v2 it kills nothing,
+        and relies on systemd's list of started units.
         """
         self.block()
         is_certain = self.is_blocked
@@ -187,7 +189,9 @@ class UnitLease:
         try:
             groups = self.cgroups(facts)
         except OSError:
-            return False
+            names = {self.unit, real_name(self.unit), *(facts.units if facts else ())}
+            started = {name for e in started_units() for name in (e, template(e))}
+            return is_certain and not has_cgroups() and names.isdisjoint(started)
         for group in groups:
             try:
                 if is_populated(group):

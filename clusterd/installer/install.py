@@ -6,9 +6,11 @@ import shutil
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from stat import S_IROTH
 
 from clusterd.daemon.paths import Paths
 from clusterd.host.package_data import PackageData
+from clusterd.host.requirements import has_cgroups, kernel_problem
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.manifest import Manifest
@@ -22,14 +24,15 @@ from clusterd.installer.service import (
 )
 from clusterd.installer.system_files import (
     COMMANDS,
-    PACKAGE_PREFIX,
     LOCAL,
     NEEDRESTART,
+    PACKAGE_PREFIX,
     UFW_PROFILE,
     scripts_directory,
     system_files,
     unit_files,
 )
+from clusterd.state.vitals import CGROUP_HINT
 
 ROOT = Path("/")
 
@@ -55,7 +58,7 @@ def install(
         )
     manifest = Manifest(root, report)
     if data.prefix == PACKAGE_PREFIX:
-        # dpkg or RPM has installed the files. Earlier copies in /etc would override them.
+        # The package has the files. Earlier copies in /etc would override them.
         manifest.forget(COMMANDS)
         manifest.forget(NEEDRESTART.parent)
         manifest.forget(UFW_PROFILE.parent)
@@ -75,7 +78,7 @@ def install(
         return
     systemctl("daemon-reload")
     systemctl("enable", "--force", *units)  # The unit files may have moved.
-    for each in _warnings(data):
+    for each in _warnings(data, web=web):
         report(f"warning: {each}")
     if start:
         _start(units, report)
@@ -131,11 +134,21 @@ def _start(units: tuple[str, ...], report: Callable[[str], None]) -> None:
         report("next: `clusterctl cluster init` or `clusterctl cluster join TOKEN`")
 
 
-def _warnings(data: PackageData) -> Iterator[str]:
+def _warnings(data: PackageData, *, web: bool) -> Iterator[str]:
     if data.prefix.stat().st_uid != 0:
         yield (
             f"{data.prefix} does not belong to root: its owner can change the code"
             " that the daemon runs as root"
         )
+    directories = (data.prefix, *data.prefix.glob("lib/*"))
+    if web and not all(e.stat().st_mode & S_IROTH for e in directories):
+        yield (
+            f"the user of {WEB} cannot read {data.prefix}; to allow that, run"
+            f" `chmod -R a+rX {data.prefix}`"
+        )
+    if problem := kernel_problem():
+        yield problem
+    if not has_cgroups():
+        yield f"without cgroup v2, systemd units fail over slowly; {CGROUP_HINT}"
     if shutil.which("haproxy", path="/usr/sbin:/usr/bin:/sbin:/bin") is None:
         yield "haproxy is not installed; load balancers need it"

@@ -16,8 +16,8 @@ from clusterd.installer.install import ROOT, check_target
 from clusterd.installer.manifest import Manifest
 from clusterd.installer.service import DAEMON, DRAIN, systemctl, unit_property
 from clusterd.installer.system_files import (
-    PACKAGE_PREFIX,
     LOCAL,
+    PACKAGE_PREFIX,
     scripts_directory,
     system_files,
 )

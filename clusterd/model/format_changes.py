@@ -143,6 +143,9 @@ WRITER_SWITCHOVER_FORMAT = 5
 """A planned change of a `single` pool's writer waits until the proxies have drained the
 old one. Before, the writer changed at once, which cut its transactions."""
 
+CGROUP_REPORT_FORMAT = 5
+"""A member's health data says whether it has cgroup v2. Before, peers were not told."""
+
 UNIT_RELOAD_FORMAT = 5
 """A systemd unit can be reloaded. Before, such a request was refused."""
 

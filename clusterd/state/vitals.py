@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 
 from clusterd.model.names import NodeName, ResourceName
 
+CGROUP_HINT = "boot with the kernel option systemd.unified_cgroup_hierarchy=1"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Conditions:
@@ -54,6 +56,8 @@ class Vitals:
     """The `pids.max` that the daemon shares with the resources (log format 3)."""
     conditions: Conditions | None = None
     """From a full member (log format 4)."""
+    has_cgroups: bool = True
+    """A cgroup v2 hierarchy is mounted (log format 5)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -28,7 +28,7 @@ from clusterd.state.local_view import (
 )
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
-from clusterd.state.vitals import Vitals, VitalsResponse
+from clusterd.state.vitals import CGROUP_HINT, Vitals, VitalsResponse
 from clusterd.views.certificates import (
     CERTIFICATE_DAYS,
     ca_findings,
@@ -240,7 +240,7 @@ def _clocks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.is_synchronised is False:
             text = f"the clock of {each.node} is not synchronized (no NTP)"
-            yield "warning", text, f"on {each.node}: apt-get install chrony"
+            yield "warning", text, f"on {each.node}: install and start chrony"
 
 
 def _links(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
@@ -435,11 +435,17 @@ def _timing(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 f"{each.node} cannot use nftables: virtual IPs take longer to fail"
                 " over from it"
             )
-            yield "warning", text, f"on {each.node}: apt-get install nftables"
+            yield "warning", text, f"on {each.node}: modprobe nf_tables"
 
 
 def _tasks(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in _hosts(state, vitals):
+        if not each.has_cgroups:
+            text = (
+                f"{each.node} has no cgroup v2: systemd units cannot be killed there,"
+                " so their failover waits for the stop timeout"
+            )
+            yield "warning", text, f"on {each.node}: {CGROUP_HINT}"
         if each.task_limit is not None:
             text = (
                 f"clusterd and all resources on {each.node} share a limit of"

@@ -245,6 +245,16 @@ def test_unit_without_a_record_is_killed_and_a_broken_record_is_no_proof(host):
     assert host.run(sys.executable, "-c", once) == (0, "False\n")
 
 
+def test_without_cgroups_a_unit_is_released_once_it_has_stopped(host):
+    once = "from clusterd.host.units import *; print(UnitLease('tidy.service').kill())"
+    hidden = ("unshare", "--mount", "sh", "-c", 'umount -l /sys/fs/cgroup && "$@"', "-")
+    act(host, "tidy.service", "start")
+
+    assert host.run(*hidden, sys.executable, "-c", once) == (0, "False\n")
+    host.run("systemctl", "stop", "tidy")
+    assert host.run(*hidden, sys.executable, "-c", once) == (0, "True\n")
+
+
 def test_operator_is_led_from_the_assertion_to_a_manual_start(host):
     act(host, "sliced", "stop")
     host.run("systemctl", "start", "sliced")

@@ -13,12 +13,13 @@ from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import is_synchronised, steady_time, wall_time
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
+from clusterd.host.requirements import has_cgroups
 from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
 from clusterd.host.secret_files import missing_secrets
 from clusterd.host.task_limit import task_limit
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
-from clusterd.model.format_changes import HOST_CONDITIONS_FORMAT
+from clusterd.model.format_changes import CGROUP_REPORT_FORMAT, HOST_CONDITIONS_FORMAT
 from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
@@ -49,6 +50,8 @@ async def report_vitals(
         vitals = replace(vitals, task_limit=None)
     if engine.state().format < HOST_CONDITIONS_FORMAT:
         vitals = replace(vitals, conditions=None)
+    if engine.state().format < CGROUP_REPORT_FORMAT:
+        vitals = replace(vitals, has_cgroups=True)
     return vitals
 
 
@@ -64,6 +67,7 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
         disk_size=disk.total,
         is_punctual=os.sched_getscheduler(0) == os.SCHED_RR,
         task_limit=task_limit(),
+        has_cgroups=has_cgroups(),
     )
 
 

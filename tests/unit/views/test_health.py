@@ -59,6 +59,7 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"task_limit": 4915}, "tasks", "on n2 share a limit of 4915 processes"),
+        ({"has_cgroups": False}, "tasks", "n2 has no cgroup v2"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "cannot use nftables"),
     ],

@@ -49,7 +49,9 @@ def bundle_python(prefix: Path) -> list[Component]:
     with tempfile.TemporaryDirectory(dir=prefix.parent) as name:
         source = Path(name, "env")
         _create(Path(name), "--no-deps", f"--relocate-prefix=/{PREFIX}", *pins)
-        installed = [json.loads(e.read_text()) for e in source.glob("conda-meta/*.json")]
+        installed = [
+            json.loads(e.read_text()) for e in source.glob("conda-meta/*.json")
+        ]
         records = [each for each in installed if each["name"] in _PACKAGES]
         if {each["sha256"] for each in records} != {*pins.values()}:
             raise OSError(f"the packages of conda-forge differ from {_LOCK}")

@@ -41,7 +41,7 @@ def main() -> None:
         package = write_deb(
             build_payload(scratch, options.wheel, _link_python),
             options.output,
-            # The revision lets APT replace the package in an upgrade to the next release.
+            # With this, APT replaces the package in an upgrade to the next release.
             revision=f"0+{system['ID']}{system.get('VERSION_ID', '')}",
             architecture=subprocess.check_output(command, text=True).strip(),  # noqa: S603
             depends=f"{PYTHON}, python3, libc6 (>= {platform.libc_ver()[1]})",

@@ -74,7 +74,7 @@ def build_payload(
     """
     os.umask(0o022)
     os.environ.pop("PYTHONPATH", None)  # pip would take the checkout for installed.
-    os.environ["PYTHONDONTWRITEBYTECODE"] = "1"
+    os.environ.update(PYTHONDONTWRITEBYTECODE="1", PIP_ROOT_USER_ACTION="ignore")
     call(sys.executable, "-m", "venv", scratch / "tools")
     pip = (scratch / "tools/bin/pip", "--quiet", "--disable-pip-version-check")
     locked = ("install", "--no-compile", "--only-binary=:all:", "--require-hashes")
@@ -147,11 +147,17 @@ def _relocate(prefix: Path, site: Path) -> None:
         # With a long path, pip writes a shell prologue instead of one `#!` line.
         body = re.sub(r"(?s)\A.*?\n(?=import |from )", "", file.read_text())
         file.write_text(f"#!/{PREFIX}/bin/python\n{body}")
+    # The host's Python may be too old for an agent that is run by hand. The runner
+    # recognizes agents in Python by this name of the interpreter.
+    (prefix / "bin/python3").symlink_to("python")
+    for file in prefix.glob("lib/ocf/resource.d/clusterd/*"):
+        body = file.read_text().removeprefix("#!/usr/bin/env python3\n")
+        file.write_text(f"#!/{PREFIX}/bin/python3\n{body}")
     for file in site.glob("*.dist-info/direct_url.json"):
         file.unlink()
     for file in site.glob("*.dist-info/RECORD"):
         lines = file.read_text().splitlines(keepends=True)
-        changed = re.compile(r"(\.\./)+bin/|.*/direct_url\.json,")
+        changed = re.compile(r"(\.\./)+(bin|ocf)/|.*/direct_url\.json,")
         file.write_text("".join(each for each in lines if not changed.match(each)))
 
 

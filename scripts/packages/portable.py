@@ -25,7 +25,9 @@ def main() -> None:
     parser = argument_parser("scripts/package", __doc__)
     options = parser.parse_args()
     if platform.machine() != "x86_64":
-        parser.error("the portable packages are only for x86-64; use scripts/deb or pip")
+        parser.error(
+            "the portable packages are only for x86-64; use scripts/deb or pip"
+        )
     tools = ("micromamba", "dpkg-deb", "rpmbuild")
     if missing := [each for each in tools if shutil.which(each) is None]:
         parser.error(f"not installed: {', '.join(missing)}")

@@ -34,7 +34,7 @@ def write_rpm(payload: Payload, output: Path) -> Path:
 
 
 def _file_list(stage: Path, directory: Path) -> Iterator[str]:
-    """Yield the lines of `%files`. It owns only the directories with clusterd's name."""
+    """Yield the lines of `%files`, which owns only directories named `clusterd`."""
     for path in sorted(directory.iterdir()):
         name = f"/{path.relative_to(stage)}"
         if path.is_dir() and not path.is_symlink() and path.name != "clusterd":

@@ -2,10 +2,12 @@
 
 import hashlib
 import os
+import platform
 import re
 import shutil
 import subprocess
 from pathlib import Path
+from typing import NamedTuple
 
 from tests.lab.systemd_host import SystemdHost, can_boot_systemd
 from tests.source_tree import copy_source
@@ -32,6 +34,25 @@ def clusterd_package(directory: Path) -> Path:
         return Path(given).resolve()
     build = [copy_source(directory) / "scripts/deb"]
     return Path(subprocess.check_output(build, text=True).strip())
+
+
+class PortablePackages(NamedTuple):
+    deb: Path
+    rpm: Path
+
+
+def portable_packages(directory: Path) -> PortablePackages:
+    """Return the packages in $CLUSTERD_TEST_PORTABLE, or else build them."""
+    found = Path(os.environ.get("CLUSTERD_TEST_PORTABLE") or directory / "dist")
+    if "CLUSTERD_TEST_PORTABLE" not in os.environ:
+        subprocess.run([copy_source(directory) / "scripts/package"], check=True)
+    return PortablePackages(*found.glob("*portable*.deb"), *found.glob("*.rpm"))
+
+
+def can_build_portable_packages() -> bool:
+    """Return whether this machine has what `scripts/package` needs."""
+    tools = ("micromamba", "rpmbuild")
+    return platform.machine() == "x86_64" and all(map(shutil.which, tools))
 
 
 def download_repository(directory: Path, *packages: str) -> Path:

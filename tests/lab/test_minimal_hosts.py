@@ -1,10 +1,12 @@
 """The README and the tutorial, as printed, on hosts with little more than systemd."""
 
+import contextlib
 import re
 import shutil
 import subprocess
 import sys
-from functools import cache
+from concurrent.futures import ThreadPoolExecutor
+from hashlib import sha256
 
 import pytest
 
@@ -12,7 +14,12 @@ from scripts.debian_root import CACHE, bootstrap
 from scripts.lab.cluster import ROOT
 from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
 from scripts.lab.waiting import wait_until
-from tests.lab.debian import can_install_packages, index_repository
+from tests.lab.debian import (
+    can_build_portable_packages,
+    can_install_packages,
+    index_repository,
+    portable_packages,
+)
 from tests.lab.howto.page import follow
 from tests.lab.tutorial import blocks, split_prompt
 from tests.source_tree import copy_source
@@ -28,12 +35,13 @@ pytestmark = [
 README = ROOT / "README.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
 VIP = f"{NETWORK}.10"
+GATEWAY = f"{NETWORK}.1"
 TIMEOUT = 300.0
 FIRST_BOOT = """
 rm -rf /etc/apt/sources.list.d
 . /etc/os-release
 echo "deb [trusted=yes] file:/lab/$VERSION_ID ./" >/etc/apt/sources.list
-cp /lab/$VERSION_ID/clusterd_*.deb /lab/site.yaml /srv
+cp /lab/$VERSION_ID/clusterd[-_]* /lab/site.yaml /srv
 apt-get update
 """
 DOWNLOAD = """
@@ -42,18 +50,38 @@ echo "Dir \\"$0\\"; Dir::State::lists \\"$1/lists\\"; Dir::Cache \\"$1\\";
 Dir::Cache::archives \\"$1\\"; Debug::NoLocking true;" >"$1/apt.conf"
 export APT_CONFIG="$1/apt.conf"
 apt-get -qq update
-apt-get -qq install --yes --download-only "$1"/clusterd_*.deb haproxy
+apt-get -qq install --yes --download-only $(find "$1" -name 'clusterd_*.deb') $2
 """
-"""Fetches what the root directory `$0` lacks for the README's first command."""
-CLONE = """
-mkdir "$0/$2"
-cp -a "$0/$1/upper" "$0/$2"
-cd "$0/$2/upper"
-rm -rf var/lib/clusterd/* var/log/journal/*
-echo "$2" >etc/hostname
-echo "127.0.0.1 localhost $2" >etc/hosts
-tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
+"""Fetches what the root directory `$0` lacks for the package in `$1` and for `$2`."""
+LIKE_RHEL = """
+printf '[keyfile]\\nunmanaged-devices=none\\n[device]\\nmanaged=1\\n' \\
+    >/etc/NetworkManager/conf.d/lab.conf
+systemctl restart NetworkManager firewalld
+nmcli connection add type ethernet con-name lab ifname eth0 ipv6.method ignore \\
+    ipv4.method manual ipv4.addresses {address}/24 ipv4.gateway {gateway}
+nmcli connection up lab
+for each in /var /tmp /dev/shm /run; do
+    mountpoint -q $each || mount --rbind $each $each
+    mount -o remount,bind,noexec,nosuid,nodev $each
+done
+mount -o remount,hidepid=2 /proc
+sysctl net.ipv4.conf.all.rp_filter=1 net.ipv6.conf.all.disable_ipv6=1
 """
+"""NetworkManager, firewalld, and hardening in the style of the CIS benchmarks."""
+OPEN_PORTS = """
+firewall-cmd --reload
+firewall-cmd --add-service=clusterd
+firewall-cmd --add-port=80/tcp --add-port=8080/tcp
+"""
+TRUSTS_A_CA = """
+clusterd-python -c 'import os, ssl
+print(any(e.endswith(".0") for e in os.listdir(ssl.get_default_verify_paths().capath)))'
+"""
+AGENT = "/usr/lib/clusterd/lib/ocf/resource.d/clusterd/VIP"
+SHARED_FILES = (
+    "clusterd/prometheus/clusterd.rules.yaml clusterd/sbom.cdx.json"
+    " ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml"
+)
 FETCH = f"""
 import urllib.request as r
 for _ in range(6): print(r.urlopen("http://{VIP}/", timeout=2).read().decode())
@@ -67,21 +95,11 @@ def minimal_root(release):
     return root
 
 
-@pytest.fixture(scope="module")
-def repository(tmp_path_factory):
-    """Return a function that builds a release's package and gets its dependencies."""
-
-    @cache
-    def build(release):
-        source, found = (tmp_path_factory.mktemp(each) for each in ("source", "debian"))
-        deb = [copy_source(source) / "scripts/deb", "--release", release]
-        subprocess.run([*deb, "--output", found], check=True)
-        subprocess.run(
-            ["sh", "-ec", DOWNLOAD, minimal_root(release), found], check=True
-        )
-        return index_repository(found)
-
-    return build
+def with_dependencies(directory, release, names):
+    """Make a repository of clusterd's package, these others, and what they all need."""
+    words = ["sh", "-ec", DOWNLOAD, minimal_root(release), directory, names]
+    subprocess.run(words, check=True)
+    return index_repository(directory)
 
 
 def shell(host, script):
@@ -89,29 +107,10 @@ def shell(host, script):
     return host.run("setsid", "--wait", "sh", "-ec", script, timeout=TIMEOUT)
 
 
-def clone_disk(rack, source, target):
-    """Give a host without power the packages that another one has installed."""
-    disks = rack.directory / "disks"
-    call(*rack.on_switch, "sh", "-ec", CLONE, disks, source.name, target.name)
-
-
 def readme_steps():
     """Return the host and the command of each step; the first is the installation."""
     steps = next(each for each in blocks(README) if each.kind == "console")
     return list(map(split_prompt, steps.lines))
-
-
-def follow_readme(hosts, cut_power):
-    steps = "".join(f"{name}# {command}\n" for name, command in readme_steps()[1:])
-    follow(f"```console\n{steps}```", hosts, {})
-    cut_power()
-
-
-def follow_tutorial(hosts, cut_power):
-    text = TUTORIAL.read_text().replace(
-        "```fault\npower-cut\n```", "<!-- test: cut -->"
-    )
-    follow(text, hosts, {"cut": cut_power})
 
 
 def await_servers(rack, hosts):
@@ -140,47 +139,112 @@ def test_readme_has_the_steps_of_the_tutorial_with_options_for_its_answers():
     assert readme[-1] == ("n1", "clusterctl status")
 
 
-@pytest.mark.parametrize(
-    ("follow_page", "releases"),
-    [
-        (follow_tutorial, ("13", "13", "13")),
-        pytest.param(follow_readme, ("12", "13", "12"), marks=pytest.mark.long),
-    ],
-    ids=["tutorial", "readme"],
-)
-def test_page_gives_a_service_that_survives_a_power_cut(
-    tmp_path, repository, follow_page, releases
-):
-    with Rack(tmp_path, hosts=3) as rack:
-        for release in set(releases):
-            shutil.copytree(repository(release), rack.shared / release)
+def boot(rack, host, release):
+    host.root = minimal_root(release)
+    host.power_on()
+    host.await_boot()
+    route = ("ip", "route", "add", "default", "via", GATEWAY)
+    call("nsenter", f"--target={host.pid}", "--net", *route)
+
+
+@contextlib.contextmanager
+def rack_with(directory, repositories):
+    """Provide three hosts without power, and an APT repository for each release."""
+    with Rack(directory, hosts=3) as rack:
+        for release, found in repositories.items():
+            shutil.copytree(found, rack.shared / release)
         site = next(each for each in blocks(README) if each.kind == "yaml")
         (rack.shared / "site.yaml").write_text("\n".join(site.lines) + "\n")
         (rack.shared / "install").write_text(FIRST_BOOT)
         call("chmod", "-R", "a+rX", rack.shared)  # APT reads as another user.
-        call(*rack.on_switch, "ip", "address", "add", f"{NETWORK}.1/24", "dev", "br0")
-        installed = {}
-        for host, release in zip(rack.hosts, releases, strict=True):
-            host.root = minimal_root(release)
-            if release in installed:
-                clone_disk(rack, installed[release], host)
-            host.power_on()
-            host.await_boot()
-            route = ("ip", "route", "add", "default", "via", f"{NETWORK}.1")
-            call("nsenter", f"--target={host.pid}", "--net", *route)
-            if release not in installed:
-                shell(host, readme_steps()[0][1])
-                installed[release] = host
-        for path in (
-            "clusterd/prometheus/clusterd.rules.yaml",
-            "ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml",
-        ):
-            shell(rack.hosts[0], f"test -s /usr/share/{path}")
+        call(*rack.on_switch, "ip", "address", "add", f"{GATEWAY}/24", "dev", "br0")
+        yield rack
 
-        def cut_power():
-            await_servers(rack, rack.hosts)
-            (holder,) = (e for e in rack.hosts if f"{VIP}/" in shell(e, "ip address"))
-            holder.power_off()
-            await_servers(rack, [each for each in rack.hosts if each is not holder])
 
-        follow_page({each.name: each for each in rack.hosts}, cut_power)
+def cut_power(rack):
+    await_servers(rack, rack.hosts)
+    (holder,) = (e for e in rack.hosts if f"{VIP}/" in shell(e, "ip address"))
+    holder.power_off()
+    await_servers(rack, [each for each in rack.hosts if each is not holder])
+
+
+@pytest.mark.skipif(
+    not can_build_portable_packages(), reason="needs x86-64, micromamba and rpm"
+)
+def test_tutorial_survives_a_power_cut_with_the_portable_packages(tmp_path_factory):
+    new = tmp_path_factory.mktemp
+    deb, rpm = portable_packages(new("source"))
+    wanted = {
+        "11": (deb, "haproxy python3 ca-certificates"),
+        "12": (rpm, "haproxy python3 rpm firewalld network-manager procps"),
+        "13": (deb, "haproxy python3"),
+    }
+
+    def download(release):
+        package, names = wanted[release]
+        shutil.copy(package, found := new("debian"))
+        return release, with_dependencies(found, release, names)
+
+    def install(host, release):
+        boot(rack, host, release)
+        shell(host, f"apt-get install -y --no-install-recommends {wanted[release][1]}")
+        if release == "12":
+            shell(host, LIKE_RHEL.format(address=host.address, gateway=GATEWAY))
+            shell(host, "rpm --install --nodeps clusterd-*.rpm")
+            shell(host, OPEN_PORTS)
+        else:
+            shell(host, "apt-get install -y ./clusterd_*.deb")
+
+    with ThreadPoolExecutor(2) as pool:
+        # The first use of mmdebstrap installs it, so these do not overlap.
+        repositories = dict(map(download, wanted))
+        with rack_with(new("rack"), repositories) as rack:
+            list(pool.map(install, rack.hosts, wanted))
+            oldest, by_rpm, _ = rack.hosts
+            assert shell(oldest, TRUSTS_A_CA) == "True\n"
+            for host in rack.hosts:
+                shell(host, f"{AGENT} meta-data; cd /usr/share; ls -L {SHARED_FILES}")
+
+            def refuse_removal_and_cut_power():
+                shell(by_rpm, "rpm --upgrade --force --nodeps clusterd-*.rpm")
+                assert "standby" in shell(by_rpm, "! rpm --erase clusterd")
+                cut_power(rack)
+
+            text = TUTORIAL.read_text().replace(
+                "```fault\npower-cut\n```", "<!-- test: cut -->"
+            )
+            hosts = {each.name: each for each in rack.hosts}
+            follow(text, hosts, {"cut": refuse_removal_and_cut_power})
+
+
+@pytest.mark.long
+def test_readme_survives_a_power_cut_with_the_package_of_each_release(tmp_path_factory):
+    new, repositories = tmp_path_factory.mktemp, {}
+    for release in ("12", "13"):
+        deb = [copy_source(new("source")) / "scripts/deb", "--release", release]
+        subprocess.run([*deb, "--output", found := new("debian")], check=True)
+        repositories[release] = with_dependencies(found, release, "haproxy")
+    (_, installation), *steps = readme_steps()
+
+    with rack_with(new("rack"), repositories) as rack:
+        for host, release in zip(rack.hosts, ("12", "13", "12"), strict=True):
+            boot(rack, host, release)
+            shell(host, installation)
+        text = "".join(f"{name}# {command}\n" for name, command in steps)
+        follow(f"```console\n{text}```", {e.name: e for e in rack.hosts}, {})
+        cut_power(rack)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("script", ["deb", "package"])
+def test_two_builds_of_one_commit_are_identical(tmp_path, script):
+    first = copy_source(tmp_path / "first")
+    second = tmp_path / "in another place"
+    subprocess.run(["git", "clone", "-q", first, second], check=True, umask=0o077)
+    digests = []
+    for source in (first, second):
+        subprocess.run([source / "scripts" / script], check=True)
+        built = (source / "dist").iterdir()
+        digests.append({e.name: sha256(e.read_bytes()).hexdigest() for e in built})
+
+    assert digests[0] == digests[1] != {}

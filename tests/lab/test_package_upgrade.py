@@ -1,7 +1,8 @@
 """Upgrade the Debian package of the latest release, then administer the hosts.
 
-Three voters and a remote member serve a declared load balancer. All tests share them,
-and none may cost a request or restart a resource. A fifth host is in no cluster.
+One node gets the portable package. Three voters and a remote member serve a declared
+load balancer. All tests share them, and none may cost a request or restart a resource.
+A fifth host is in no cluster.
 """
 
 import contextlib
@@ -17,7 +18,13 @@ from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
 from scripts.lab.testbed import boot_now
 from scripts.lab.waiting import wait_until
 from tests.compat.release import LATEST, released_package
-from tests.lab.debian import can_install_packages, clusterd_package, download_repository
+from tests.lab.debian import (
+    can_build_portable_packages,
+    can_install_packages,
+    clusterd_package,
+    download_repository,
+    portable_packages,
+)
 from tests.lab.howto.debian_cluster import Entry, SwitchTraffic
 
 pytestmark = [
@@ -25,6 +32,9 @@ pytestmark = [
     pytest.mark.skipif(
         not can_install_packages() or cgroup2_root() is None,
         reason="needs Debian, systemd and cgroup v2",
+    ),
+    pytest.mark.skipif(
+        not can_build_portable_packages(), reason="needs x86-64, micromamba and rpm"
     ),
 ]
 
@@ -127,6 +137,8 @@ def packages(tmp_path_factory):
         (directory / "debian").mkdir()
         download_repository(directory / "debian", "needrestart", "haproxy")
         shutil.copy(new.result(), directory / "new.deb")
+    portable = portable_packages(tmp_path_factory.mktemp("portable"))
+    shutil.copy(portable.deb, directory / "portable.deb")
     shutil.rmtree(directory / "source", ignore_errors=True)
     return directory
 
@@ -198,7 +210,8 @@ def site(released_site):
         )
         site.reconfigure_proxies()
 
-        shell(second, f"{INSTALL} /lab/new.deb")
+        shell(second, f"{INSTALL} /lab/portable.deb")  # With another Python.
+        site.reconfigure_proxies()
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
         shell(first, "clusterctl cluster upgrade finalize --yes --wait")
         site.reconfigure_proxies()
@@ -272,7 +285,12 @@ def test_reload_applies_the_options_of_the_unit_or_refuses_them(site):
 
 
 def address_holder(site):
-    return next(each for each in site.members if VIP in each.run("ip", "address"))
+    """Return the node with the address, which has the package of Debian's Python."""
+    holder = next(each for each in site.members if VIP in each.run("ip", "address"))
+    if holder is site.members[1]:
+        shell(holder, f"clusterctl move web {site.first.name} --yes --wait")
+        return site.first
+    return holder
 
 
 def test_needrestart_defers_the_daemon_after_a_library_update(site):
@@ -332,3 +350,16 @@ def test_package_is_configured_although_its_unit_is_masked_or_fails(released_sit
     assert "run `clusterd install`" in output
     host.path(DROP_IN).unlink()
     assert "clusterd is running" in shell(host, "clusterd install")
+
+
+def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(released_site):
+    host = released_site.spare
+    shell(host, "dpkg --install /lab/new.deb")
+    host.path(DROP_IN).parent.mkdir(exist_ok=True)
+    host.path(DROP_IN).write_text("[Service]\nSystemCallFilter=~pidfd_open:ENOSYS\n")
+
+    shell(host, "systemctl daemon-reload; ! systemctl restart clusterd")
+
+    assert shell(host, "systemctl show -P ExecMainStatus clusterd") == "78\n"
+    journal = "journalctl -u clusterd"
+    wait_until("the reason", lambda: "needs Linux 5.4" in shell(host, journal))

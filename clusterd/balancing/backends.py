@@ -83,7 +83,7 @@ def add_backend(
     if connect := pool.connect_timeout or (pool.check and pool.check.timeout):
         file.add(f"timeout connect {duration(connect)}", path)
     if tls.uses_tls(pool):
-        tls.add_server_defaults(file)
+        tls.add_server_defaults(file, site)
     if pool.check is not None:
         _add_check(file, balancer, pool.check, (*path, "check"))
     file.add_raw(scopes, "backend")

@@ -38,7 +38,9 @@ def _add_global(file: ConfigFile, spec: ProxySpec, site: Site) -> None:
     file.section("global")
     if site.version:
         file.add(f"setenv {VERSION_VARIABLE} {site.version}")
-    file.add(f"stats socket {quote(site.admin_socket)} mode 600 level admin")
+    # Without this, a reload before 2.5 resets the clients in the accept queues.
+    handover = " expose-fd listeners" if site.is_old_release else ""
+    file.add(f"stats socket {quote(site.admin_socket)} mode 600 level admin{handover}")
     if site.account is not None:
         file.add(f"uid {site.account[0]}")
         file.add(f"gid {site.account[1]}")

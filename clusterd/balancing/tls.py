@@ -82,8 +82,10 @@ def check_endpoint(pool: Pool, member: PoolMember) -> list[str]:
     return options if port in (0, member.port) else [*options, f"port {port}"]
 
 
-def add_server_defaults(file: ConfigFile) -> None:
+def add_server_defaults(file: ConfigFile, site: Site) -> None:
     """Keep HAProxy 3.3 from verifying members against the request's `Host` header."""
+    if site.is_old_release:  # It does not know this condition.
+        return
     file.add(".if version_atleast(3.3)")
     file.add("default-server no-sni-auto no-check-sni-auto")
     file.add(".endif")

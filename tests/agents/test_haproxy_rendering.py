@@ -10,6 +10,7 @@ import pytest
 
 from clusterd.balancing.haproxy_config import render
 from clusterd.balancing.site import Site
+from clusterd.builtin_agents.haproxy.release import parse_release
 from clusterd.model.load_balancer import (
     Algorithm,
     HealthCheck,
@@ -151,7 +152,8 @@ class Generator:
     "seeds", [range(10), pytest.param(range(10, 150), marks=pytest.mark.long)], ids=str
 )
 def test_haproxy_accepts_the_rendered_file(seeds: range, tmp_path: Path) -> None:
-    site = Site(account=(65534, 65534), syslog="/absent", version="1")
+    release = parse_release(subprocess.check_output([HAPROXY, "-v"], text=True))
+    site = Site(account=(65534, 65534), syslog="/absent", version="1", release=release)
     (tmp_path / site.certificates).mkdir()
     for name in (*map(site.secret, ("a b", "a.b", "-c")), site.peer_certificate):
         certificate(tmp_path / name, days=1)

@@ -25,8 +25,14 @@ def installed_release(call: Call, program: Callable[[], str]) -> tuple[int, int]
             result = run_command([program(), "-v"], min(5.0, call.timeout / 4))
             if result.status == 0:
                 output = result.output
+            if result.status == 0 and call.action != "check":  # That leaves no file.
                 replace_file(record, f"{current}\n{output}", mode=0o600)
     except (NotInstalled, Failed, OSError):
         pass  # Starting or checking it reports the cause.
+    return parse_release(output)
+
+
+def parse_release(output: str) -> tuple[int, int]:
+    """Read the output of `haproxy -v`; without a version in it, assume a recent one."""
     found = re.search(r"version (\d+)\.(\d+)", output)
     return (int(found[1]), int(found[2])) if found else COMPLETE_RELEASE

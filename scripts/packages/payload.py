@@ -76,7 +76,7 @@ def build_payload(
     os.environ.pop("PYTHONPATH", None)  # pip would take the checkout for installed.
     os.environ.update(PYTHONDONTWRITEBYTECODE="1", PIP_ROOT_USER_ACTION="ignore")
     call(sys.executable, "-m", "venv", scratch / "tools")
-    pip = (scratch / "tools/bin/pip", "--quiet", "--disable-pip-version-check")
+    pip = (str(scratch / "tools/bin/pip"), "--quiet", "--disable-pip-version-check")
     locked = ("install", "--no-compile", "--only-binary=:all:", "--require-hashes")
     tools, libraries = _split_lock(scratch)
     call(*pip, *locked, "-r", tools)
@@ -89,10 +89,10 @@ def build_payload(
     prefix, report = scratch / "payload", scratch / "report.json"
     components = create_python(prefix)
     (site,) = prefix.glob("lib/python3.*/site-packages")
-    into_payload = (*pip, "--python", prefix / "bin/python")
+    into_payload = (*pip, f"--python={prefix / 'bin/python'}")
     call(
-        *(*into_payload, *locked, "-r", libraries, "--target", site),
-        *("--report", report, *(f"--platform={each}" for each in platforms)),
+        *(*into_payload, *locked, f"--requirement={libraries}", f"--target={site}"),
+        *(f"--report={report}", *(f"--platform={each}" for each in platforms)),
     )
     shutil.rmtree(site / "bin", ignore_errors=True)
     call(*into_payload, "install", "--no-compile", "--no-index", f"{wheel}[web]")

@@ -178,7 +178,7 @@ def test_pip_installation_does_not_replace_the_debian_package(machine: Machine) 
     packaged.parent.mkdir(parents=True)
     packaged.touch()
 
-    with pytest.raises(InstallerError, match="Debian package"):
+    with pytest.raises(InstallerError, match="system package"):
         machine.install()
 
 

@@ -69,6 +69,7 @@ sysctl net.ipv4.conf.all.rp_filter=1 net.ipv6.conf.all.disable_ipv6=1
 """
 """NetworkManager, firewalld, and hardening in the style of the CIS benchmarks."""
 OPEN_PORTS = """
+until firewall-cmd --state; do sleep 0.5; done
 firewall-cmd --reload
 firewall-cmd --add-service=clusterd
 firewall-cmd --add-port=80/tcp --add-port=8080/tcp
@@ -176,7 +177,10 @@ def test_tutorial_survives_a_power_cut_with_the_portable_packages(tmp_path_facto
     deb, rpm = portable_packages(new("source"))
     wanted = {
         "11": (deb, "haproxy python3 ca-certificates"),
-        "12": (rpm, "haproxy python3 rpm firewalld network-manager procps"),
+        "12": (
+            rpm,
+            "haproxy python3 rpm firewalld netbase network-manager procps iproute2",
+        ),
         "13": (deb, "haproxy python3"),
     }
 

@@ -11,10 +11,10 @@ from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 from clusterd.netlink.route import family_of
 
 SYN_SENT, SYN_RECV = 2, 3
-_ESTABLISHED, _FIN_WAIT1 = 1, 4
+ESTABLISHED, _FIN_WAIT1 = 1, 4
 _CLOSE_WAIT, _LAST_ACK, _LISTEN, _CLOSING = 8, 9, 10, 11
 _SENDING = (
-    _ESTABLISHED,
+    ESTABLISHED,
     SYN_SENT,
     SYN_RECV,
     _FIN_WAIT1,

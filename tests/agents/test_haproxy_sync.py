@@ -216,6 +216,24 @@ def test_new_writer_gets_connections_only_after_those_of_the_old_are_closed(
     assert proxy.count(PORT, 4) == {"b": 4}
 
 
+@pytest.mark.parametrize(
+    "change", [{}, {"timeout": 99.0}], ids=["current", "old worker"]
+)
+def test_client_that_gave_up_on_a_silent_writer_does_not_block_the_next_one(
+    proxy: Proxy, a: Member, b: Member, change: dict[str, float]
+) -> None:
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE))
+    impatient = proxy.connect(PORT)
+    impatient.request("POST", "/slow")
+    assert a.entered.wait(10)
+    impatient.close()
+    proxy.sync(spec_of(proxy, {a: READY, b: STANDBY}, **SINGLE, **change))
+
+    proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, **SINGLE, **change))
+
+    assert proxy.get(PORT).member == "b"
+
+
 def switching(
     proxy: Proxy, modes: dict[Member, ServerMode], **options: Any
 ) -> ProxySpec:

@@ -2,6 +2,8 @@
 
 import time
 from collections import Counter
+from collections.abc import Callable
+from contextlib import closing
 
 from clusterd.balancing.failures import pool_failures
 from clusterd.balancing.modes import (
@@ -15,28 +17,36 @@ from clusterd.builtin_agents.haproxy.switchover import (
     close_quiet_sessions,
     pause_listeners,
 )
-from clusterd.builtin_agents.haproxy.workers import Workers
+from clusterd.builtin_agents.haproxy.workers import CURRENT, Session, Workers
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
+from clusterd.netlink.tcp_sockets import ESTABLISHED, TcpSockets
 from clusterd.ocf.faults import Failed
 
 _CLOSE_TIMEOUT = 2.0
 """Seconds for HAProxy to carry out a `shutdown`, which is asynchronous."""
+_HALF_CLOSED_AFTER = 0.1
+"""Seconds after which a session without a client is no longer waited for."""
 
 
 def retire_writers(workers: Workers, spec: ProxySpec) -> None:
     """Close all connections of `single` pools that are not allowed to continue.
 
-    Returns only when no worker has any left. Raises Failed.
+    Returns only when no worker has any left that could carry a request. Raises Failed.
+
+    HAProxy ignores the `shutdown` of a session whose client has already closed it. If
+    the server is dead, such a session lasts until its timeout.
     """
-    single = single_pools(spec)
-    until = time.monotonic() + _CLOSE_TIMEOUT
+    single, began = single_pools(spec), time.monotonic()
     while single:
         commands = plan_commands(spec, workers.servers()).retire
         workers.change(commands)
         closed, _ = _close_in_old_workers(workers, spec, single)
         if not commands and not closed:
             return
-        if time.monotonic() > until:
+        waited = time.monotonic() - began
+        if waited > _HALF_CLOSED_AFTER and not _has_forbidden_client(workers, spec):
+            return
+        if waited > _CLOSE_TIMEOUT:
             raise Failed(
                 "cannot close the connections to the previously active server of a"
                 " pool with `algorithm: single`"
@@ -72,27 +82,52 @@ def apply_modes(workers: Workers, spec: ProxySpec) -> SyncResult:
     return SyncResult(busy=busy, down=tuple(down), failures=failures)
 
 
+def _has_forbidden_client(workers: Workers, spec: ProxySpec) -> bool:
+    """Tell whether a client can still send to a former writer of a `single` pool."""
+    is_forbidden = _forbidden_test(spec, single_pools(spec))
+    sessions = (e for each in (CURRENT, *workers.old()) for e in workers.sessions(each))
+    peers = {each.peer for each in sessions if is_forbidden(each)}
+    try:
+        with closing(TcpSockets()) as sockets:
+            found = sockets.connections()
+    except OSError:
+        return bool(peers)
+    return None in peers or any(
+        each.state == ESTABLISHED and (each.peer_ip, each.peer_port) in peers
+        for each in found
+    )
+
+
 def _close_in_old_workers(
     workers: Workers, spec: ProxySpec, pools: set[str]
 ) -> tuple[int, Counter[str]]:
-    """Close forbidden sessions in `pools`; return their number and all other ones.
-
-    An old worker may know servers that `spec` has no longer. Their sessions may finish,
-    unless the pool has another writer.
-    """
-    closing = {runtime_name(each) for each in spec.servers if must_close(each)}
-    writers = find_writers(spec)
+    """Close forbidden sessions in `pools`; return their number and all other ones."""
+    is_forbidden = _forbidden_test(spec, pools)
     closed, remaining = 0, Counter[str]()
     for worker in workers.old():
         commands = []
         for session in workers.sessions(worker):
-            server = session.server
-            pool = server.partition("/")[0]
-            is_forbidden = server in closing or writers.get(pool, server) != server
-            if is_forbidden and pool in pools:
+            if is_forbidden(session):
                 commands.append(f"shutdown session {session.key}")
             else:
-                remaining[server] += 1
+                remaining[session.server] += 1
         workers.send(commands, worker)
         closed += len(commands)
     return closed, remaining
+
+
+def _forbidden_test(spec: ProxySpec, pools: set[str]) -> Callable[[Session], bool]:
+    """Return the test for a session in `pools` that must be closed.
+
+    An old worker may know servers that `spec` has no longer. Their sessions may finish,
+    unless the pool has another writer.
+    """
+    closed = {runtime_name(each) for each in spec.servers if must_close(each)}
+    writers = find_writers(spec)
+
+    def is_forbidden(session: Session) -> bool:
+        server, pool = session.server, session.server.partition("/")[0]
+        is_replaced = writers.get(pool, server) != server
+        return pool in pools and (server in closed or is_replaced)
+
+    return is_forbidden

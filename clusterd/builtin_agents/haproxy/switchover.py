@@ -1,13 +1,12 @@
 """Hold back new connections and close quiet ones, while a pool changes its writer."""
 
-from contextlib import closing, suppress
+from contextlib import closing
 
 from clusterd.balancing.modes import is_leaving_writer, runtime_name, single_pools
 from clusterd.balancing.syntax import frontend_name
 from clusterd.builtin_agents.haproxy.workers import CURRENT, Workers
 from clusterd.model.load_balancer import Listener
 from clusterd.model.proxy import ProxySpec
-from clusterd.netlink.route import parse_ip
 from clusterd.netlink.tcp_sockets import TcpSocket, TcpSockets
 from clusterd.ocf.journal import log_warning
 
@@ -52,12 +51,7 @@ def close_quiet_sessions(workers: Workers, spec: ProxySpec) -> None:
     for worker in (CURRENT, *workers.old()):
         sessions = [e for e in workers.sessions(worker) if e.server in leaving]
         quiet = _quiet_clients() if sessions else set()
-        commands = []
-        for session in sessions:
-            host, _, port = session.client.rpartition(":")
-            with suppress(ValueError):  # A raw line has bound a unix socket.
-                if (parse_ip(host), int(port)) in quiet:
-                    commands.append(f"shutdown session {session.key}")
+        commands = [f"shutdown session {e.key}" for e in sessions if e.peer in quiet]
         workers.send(commands, worker)
 
 

@@ -16,6 +16,7 @@ from clusterd.builtin_agents.haproxy.client import (
     old_worker_pids,
     query_socket,
 )
+from clusterd.netlink.route import parse_ip
 from clusterd.ocf.faults import Failed
 
 CURRENT = ""
@@ -36,6 +37,15 @@ class Session:
     key: str
     client: str
     server: str
+
+    @property
+    def peer(self) -> tuple[bytes, int] | None:
+        """The client's packed address and port; None if a raw line binds a path."""
+        host, _, port = self.client.rpartition(":")
+        try:
+            return parse_ip(host), int(port)
+        except ValueError:
+            return None
 
 
 class Workers:

@@ -70,7 +70,7 @@ def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_pa
             assert site.primary() is n2
 
         def writer_fails():
-            """The proxy survives, with the sessions that its client has given up."""
+            """Let the proxy survive, with the sessions that its client gives up."""
             shell(n1, "clusterctl move sql n3 --yes --wait")
             site.await_service()
             assert site.primary() is n2

@@ -788,3 +788,19 @@ def test_concurrent_syncs_and_monitors_lose_no_request(
             done.set()
 
         assert [each.result() for each in clients] == [{200}] * 4
+
+
+def test_status_query_waits_for_a_master_that_reopens_its_socket(proxy: Proxy) -> None:
+    path = str(proxy.directory / "master.sock")
+    asking = HAProxyClient(admin="", master=path, patience=30.0)
+    with socket.socket(socket.AF_UNIX) as master, ThreadPoolExecutor() as pool:
+        master.settimeout(10)
+        master.bind(path)  # It refuses connections until it listens.
+        status = pool.submit(asking.reload_status)
+        time.sleep(0.05)
+        master.listen()
+        with master.accept()[0] as connection:
+            assert connection.recv(100) == b"show proc\n"
+            connection.sendall(b"1 master 3 [failed: 2] 0d00h01m 2.6.12\n")
+
+        assert status.result() == (2, 0)

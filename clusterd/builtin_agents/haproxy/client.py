@@ -30,6 +30,7 @@ _HINTS = {
     "address already in use": "check whether haproxy.service is also running",
 }
 _CHUNK = 65536
+_REOPEN_SECONDS = 2.0
 
 
 class HAProxyClient:
@@ -56,9 +57,17 @@ class HAProxyClient:
     def reload_status(self) -> tuple[int, int]:
         """Return the numbers of consecutive failed reloads and of old workers.
 
-        A master before version 2.5 does not report failures.
+        A master before version 2.5 does not report failures. One before 2.7 closes its
+        socket for a moment after a start or reload, so the query is repeated.
         """
-        return parse_workers(self._command(self._master, "show proc"))
+        until = time.monotonic() + min(_REOPEN_SECONDS, self._timeout)
+        while True:
+            try:
+                return parse_workers(self._command(self._master, "show proc"))
+            except OSError:
+                if time.monotonic() > until:
+                    raise
+            time.sleep(0.01)
 
     def statistics(self) -> "list[Line]":
         """Return all frontends, backends and servers."""

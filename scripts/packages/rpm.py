@@ -19,10 +19,12 @@ def write_rpm(payload: Payload, output: Path) -> Path:
     stage_files(payload, stage := top / "stage", "RPM")
     set_times_and_modes(stage, payload.epoch)
     (top / "files").write_text("".join(_file_list(stage, stage)))
+    # A spec cannot name a script whose path has a space, as the checkout's may.
+    shutil.copytree(PACKAGING / "scripts", top / "scripts")
     values = {
         "_topdir": top,
         "clusterd_version": payload.package_version,
-        "clusterd_scripts": PACKAGING / "scripts",
+        "clusterd_scripts": top / "scripts",
     }
     call(
         *("rpmbuild", "-bb", "--quiet", PACKAGING / "rpm/clusterd.spec"),

@@ -181,9 +181,12 @@ def test_idle_worker_exits_without_leaks(runner: RunnerProcess, agent: Path) -> 
 
     daemon.run(run_request(agent, run="1"))
     assert len(children(runner)) == 1
+    records = runner.directory / "runner.d" / "runs"
+    assert any(records.iterdir())
+    # Removing the record is the runner's last step, after it has reaped the worker.
     wait_until(
-        "no worker", lambda: not children(runner), timeout=IDLE_TIMEOUT + TIMEOUT
+        "no record", lambda: not any(records.iterdir()), timeout=IDLE_TIMEOUT + TIMEOUT
     )
 
+    assert children(runner) == []
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
-    assert list((runner.directory / "runner.d" / "runs").iterdir()) == []

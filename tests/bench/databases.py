@@ -7,14 +7,19 @@ import tempfile
 from pathlib import Path
 
 from scripts.lab.host import LabError
-from tests.lab.databases.faults import FAULTS, POSTGRESQL_FAULTS
+from tests.lab.databases.faults import FAULTS, GALERA_FAULTS, POSTGRESQL_FAULTS
 from tests.lab.databases.howto_kinds import GALERA, REDIS
 from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import MANAGERS
 from tests.lab.databases.site import running_site
 
 ALL_KINDS = KINDS | {"galera": GALERA, "redis": REDIS}
-ALL_FAULTS = FAULTS | POSTGRESQL_FAULTS
+ALL_FAULTS = FAULTS | GALERA_FAULTS | POSTGRESQL_FAULTS
+OWN_FAULTS = {
+    "galera": GALERA_FAULTS,
+    "postgresql": POSTGRESQL_FAULTS,
+    "pgsqlms": POSTGRESQL_FAULTS,
+}
 
 
 def main(arguments: list[str]) -> None:
@@ -29,7 +34,7 @@ def main(arguments: list[str]) -> None:
     options = parser.parse_args(arguments)
     for kind in options.only:
         for manager in options.managers:
-            known = ALL_FAULTS if kind in ("postgresql", "pgsqlms") else FAULTS
+            known = FAULTS | OWN_FAULTS.get(kind, {})
             # Patroni is compared with the built-in agent, which Pacemaker cannot run.
             if manager == ("pacemaker" if kind == "postgresql" else "patroni"):
                 continue

@@ -75,6 +75,18 @@ def power_cut(site):
     site.boot(primary)
 
 
+def power_cut_with_address(site):
+    """Cut the power of a load balancer's writer, on the node that has the address."""
+    site.place_address(site.primary())
+    power_cut(site)
+
+
+def power_cut_without_address(site):
+    """Cut the power of the writer behind a proxy that keeps running."""
+    site.place_address(site.others(site.primary())[0])
+    power_cut(site)
+
+
 def isolation(site):
     primary = site.primary()
     primary.cut_off()
@@ -166,4 +178,5 @@ def _by_name(*faults):
 
 
 FAULTS = _by_name(move, reboot, power_cut, isolation, process_killed, primary_then_site)
+GALERA_FAULTS = _by_name(power_cut_with_address, power_cut_without_address)
 POSTGRESQL_FAULTS = _by_name(lagging_replica, disk_full, postmaster_frozen, quorum_lost)

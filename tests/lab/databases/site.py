@@ -75,14 +75,25 @@ class Site:
             self._writer.send_signal(signal.SIGCONT)
 
     def primary(self):
-        """Return the one live host that serves the address, or None."""
+        """Return the one live host that takes the writes, or None."""
         if self.kind.serving_host and self._writer:  # It uses the writer's account.
             script = f"{self.kind.serving_host} || true"
             name = call(*self.hosts.rack.on_switch, "sh", "-c", script)
             return self.hosts.hosts.get(name.strip())
+        return self.address_holder()
+
+    def address_holder(self):
+        """Return the one live host that has the address, or None."""
         alive = (each for each in self.hosts.rack.hosts if each.pid is not None)
         found = [e for e in alive if f" {VIP}/" in self._output(e, "ip -4 -o address")]
         return found[0] if len(found) == 1 else None
+
+    def place_address(self, host):
+        """Move the load balancer's address to a host."""
+        if self.address_holder() is not host:
+            shell(host, f"clusterctl move {self.kind.moves} {host.name} --wait")
+        assert self.address_holder() is host
+        self.await_service()
 
     def others(self, host):
         return [each for each in self.hosts.rack.hosts if each is not host]

@@ -90,13 +90,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="FILE",
         help="run the tests of declared load balancers' agent with this HAProxy",
     )
-    parser.addoption(
-        "--releases",
-        type=Path,
-        default=None,
-        metavar="DIR",
-        help="check compatibility with the released versions found in DIR",
-    )
 
 
 def pytest_configure(config: pytest.Config) -> None:

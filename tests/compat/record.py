@@ -1,7 +1,8 @@
 """Record the fixtures of a release: `python -m tests.compat.record COMMIT`, as root.
 
 The commit is extracted from git, this package is copied into it, and
-`tests.compat.samples` runs there, so only released code writes the fixtures.
+`tests.compat.samples` runs there, so only released code writes the fixtures. The public
+interface is read from the installed programs, which must have that commit's source.
 """
 
 import shutil
@@ -10,7 +11,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.compat.release import FIXTURES, extract
+from tests.compat.release import FIXTURES, ROOT, extract
+from tests.compat.surface import as_text, surface
 
 
 def main(commit):
@@ -18,6 +20,11 @@ def main(commit):
     target = FIXTURES / commit[:7]
     if target.exists():
         sys.exit(f"{target} exists; the fixtures of a release are never rewritten")
+    source = ("clusterd", "resource_agents", "pyproject.toml")
+    if subprocess.call(["git", "-C", ROOT, "diff", "--quiet", commit, "--", *source]):
+        sys.exit(f"the source of this checkout differs from {commit}")
+    subprocess.run([ROOT / "scripts/prepare", "dev"], check=True)
+    offered = as_text(surface())
     with tempfile.TemporaryDirectory() as tree:
         extract(commit, tree)
         package = Path(__file__).parent
@@ -25,6 +32,7 @@ def main(commit):
         command = [sys.executable, "-m", "tests.compat.samples", "recorded"]
         subprocess.run(command, cwd=tree, check=True)
         shutil.copytree(Path(tree, "recorded"), target)
+    (target / "surface.json").write_text(offered)
 
 
 if __name__ == "__main__":

@@ -42,6 +42,7 @@ class Node:
         return True
 
     def feed(self, report):
+        self.is_waiting.clear()  # The keeper may be idle again before the test resumes.
         self.reports.put_nowait(report)
 
     async def next_change(self):
@@ -63,7 +64,6 @@ class Node:
             self.backend.commit(SetSecret(name="db", stamp=stamp, node="n3"))
         self.changed.set()
         report = await self.reports.get()
-        self.is_waiting.clear()
         await self.is_waiting.wait()
         return report
 

@@ -17,7 +17,7 @@ import sqlite3
 import struct
 import zlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
@@ -78,18 +78,6 @@ class Save:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class TruncatedTail:
-    """The range of unreadable entries that was dropped from the end of the log.
-
-    They may have been acknowledged, so the node must not vote until it knows that a
-    majority has at least as much.
-    """
-
-    first: int
-    last: int
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class StoredLog:
     """The loaded contents. `entries` start right after the snapshot, or at 1.
 
@@ -99,7 +87,6 @@ class StoredLog:
     hard_state: bytes | None = None
     snapshot: Record | None = None
     entries: tuple[Record, ...] = ()
-    truncated: TruncatedTail | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -157,22 +144,19 @@ class LogStore:
     def load(self) -> StoredLog:
         """Return the stored data after verifying every record.
 
-        Unreadable entries at the end of the log are dropped and reported in
-        `StoredLog.truncated`. Any other damage raises CorruptedLogError; data that was
-        not saved is never returned.
+        Any damage raises CorruptedLogError and changes nothing. That includes the last
+        entries: they may have been acknowledged, and a vote without them could undo a
+        commit.
         """
         with self._translate_errors():
             self._check_structure()
             self._head = self._read_head()
             snapshot = self._read_snapshot()
             entries = tuple(self._read_entries())
-            begin = max(self._head.compacted, self._head.snapshot)
-            truncated = self._truncate_unreadable_tail(begin + len(entries))
             return StoredLog(
                 hard_state=self._head.hard_state,
                 snapshot=snapshot,
                 entries=entries,
-                truncated=truncated,
             )
 
     def save(self, save: Save) -> None:
@@ -287,10 +271,7 @@ class LogStore:
         return record.data
 
     def _read_entries(self) -> Iterator[Record]:
-        """Yield the entries up to the first that is damaged or missing.
-
-        Raises CorruptedLogError when a valid one follows that.
-        """
+        """Yield the entries; raise CorruptedLogError if one is damaged or missing."""
         begin = max(self._head.compacted, self._head.snapshot)
         expected = begin + 1
         broken = False
@@ -308,18 +289,12 @@ class LogStore:
             if record is not None:
                 yield record
                 expected += 1
-
-    def _truncate_unreadable_tail(self, last: int) -> TruncatedTail | None:
-        """Drop the entries after `last` that the head lists but cannot be read."""
-        if last >= self._head.last:
-            return None
-        truncated = TruncatedTail(first=last + 1, last=self._head.last)
-        head = replace(self._head, compacted=min(self._head.compacted, last), last=last)
-        with self._transaction():
-            self._database.execute("DELETE FROM entries WHERE id > ?", (last,))
-            self._put("head", 1, head.pack())
-        self._head = head
-        return truncated
+        if expected <= self._head.last:
+            raise CorruptedLogError(
+                self.path,
+                f"entries {expected} to {self._head.last}",
+                "these Raft log entries cannot be read",
+            )
 
     # Opening and transactions.
 

@@ -45,11 +45,12 @@ def node(member: LocalDaemon, tmp_path: Path) -> Iterator[LocalDaemon]:
     shutil.copytree(kept, member.data)
 
 
-def _damage(log: Path) -> None:
-    """Corrupt one committed entry."""
+def _damage(log: Path, which: str = "min") -> None:
+    """Corrupt the first or the last committed entry."""
     with sqlite3.connect(log, isolation_level=None) as database:
         database.execute(
-            "UPDATE entries SET data = x'00' WHERE id = (SELECT min(id) FROM entries)"
+            "UPDATE entries SET data = x'00'"  # noqa: S608
+            f" WHERE id = (SELECT {which}(id) FROM entries)"
         )
     database.close()
 
@@ -67,6 +68,7 @@ def _truncate(log: Path) -> None:
     ("harm", "words"),
     [
         pytest.param(_damage, "entry ", id="damaged entry"),
+        pytest.param(lambda log: _damage(log, "max"), "entries ", id="damaged end"),
         pytest.param(_truncate, "database", id="half of it", marks=pytest.mark.long),
         pytest.param(
             _overwrite, "not a database", id="something else", marks=pytest.mark.long

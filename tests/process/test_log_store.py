@@ -115,7 +115,7 @@ def test_undamaged_files_are_loaded(pristine: Pristine) -> None:
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(data=st.data())
-def test_flipped_bit_gives_a_reported_prefix_or_an_error(
+def test_flipped_bit_gives_the_saved_log_or_an_error(
     pristine: Pristine, data: st.DataObject
 ) -> None:
     saved = pristine.states[-1]
@@ -123,12 +123,7 @@ def test_flipped_bit_gives_a_reported_prefix_or_an_error(
 
     found = _load(_flipped(pristine.closed, bit))
 
-    if found is None or found == saved:
-        return
-    assert found.truncated is not None
-    assert found.entries == saved.entries[: len(found.entries)]
-    assert found.truncated.first == saved.entries[0].index + len(found.entries)
-    assert (found.hard_state, found.snapshot) == (saved.hard_state, saved.snapshot)
+    assert found is None or found == saved
 
 
 @settings(
@@ -167,7 +162,6 @@ def test_acknowledged_saves_survive_sigkill(tmp_path: Path, after: int) -> None:
     store.close()
 
     last = stored.entries[-1].index
-    assert stored.truncated is None
     assert last >= promised
     assert stored.hard_state is not None
     assert int(stored.hard_state) == last, "entries and hard state are one transaction"

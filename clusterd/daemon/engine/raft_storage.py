@@ -7,7 +7,7 @@ from pathlib import Path
 from clusterd.host.disk_reserve import DiskReserve
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.storage_errors import CorruptedLogError, StorageError
+from clusterd.host.storage_errors import StorageError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, HardState, Snapshot
 from clusterd.raft.machine import Restored
@@ -51,12 +51,11 @@ def create_log(path: Path, state: bytes | None) -> None:
 def open_log(path: Path) -> OpenLog:
     """Open the log and load all of it. Raises StorageError."""
     store = LogStore(path, create=False)
-    stored = store.load()
-    if stored.truncated is not None:
-        # The unreadable entries may have been acknowledged, and voting without them
-        # could undo a commit. The node must rejoin as a new member.
-        place = f"entries {stored.truncated.first} to {stored.truncated.last}"
-        raise CorruptedLogError(path, place, "these Raft log entries cannot be read")
+    try:
+        stored = store.load()
+    except StorageError:
+        store.close()
+        raise
     snapshot = stored.snapshot
     return OpenLog(
         store=store,

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.log_store import LogStore, Record, Save, StoredLog, TruncatedTail
+from clusterd.host.log_store import LogStore, Record, Save, StoredLog
 from clusterd.host.storage_errors import (
     CorruptedLogError,
     MissingLogError,
@@ -122,24 +122,20 @@ def test_save_with_a_gap_is_rolled_back(path: Path) -> None:
     store.close()
 
 
-def test_damaged_last_entry_is_truncated_and_reported_once(path: Path) -> None:
+@pytest.mark.parametrize(
+    ("statement", "place"),
+    [
+        ("UPDATE entries SET data = x'00' WHERE id = 5", "entries 5 to 5"),
+        ("DELETE FROM entries WHERE id > 3", "entries 4 to 5"),
+    ],
+)
+def test_unreadable_last_entries_are_refused_at_every_load(path, statement, place):
     _write(path, Save(hard_state=b"t", entries=_entries(1, 5)))
-    _damage(path, "UPDATE entries SET data = x'00' WHERE id = 5")
+    _damage(path, statement)
 
-    stored = _read(path)
-    again = _read(path)
-
-    assert stored.entries == _entries(1, 4)
-    assert stored.truncated == TruncatedTail(first=5, last=5)
-    assert again.truncated is None, "the truncation is reported only once"
-    assert again.entries == stored.entries
-
-
-def test_missing_last_entries_are_reported(path: Path) -> None:
-    _write(path, Save(entries=_entries(1, 5)))
-    _damage(path, "DELETE FROM entries WHERE id > 3")
-
-    assert _read(path).truncated == TruncatedTail(first=4, last=5)
+    for _ in range(2):
+        with pytest.raises(CorruptedLogError, match=place):
+            _read(path)
 
 
 @pytest.mark.parametrize(

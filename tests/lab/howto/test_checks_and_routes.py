@@ -160,6 +160,13 @@ def routed(shared):
         assert "E-NO-TARGET" in move.stderr
         assert await_route(shared) is holder
         accept_packets(hosts["n2"])
+        preview = ("move", "service-ip", "n2", "--dry-run")
+        wait_until(
+            "n2's BGP session",
+            lambda: shared.ctl(holder, *preview, check=False).returncode != 1,
+            timeout=120,
+            interval=1.0,
+        )
 
     hooks = {
         "late-session": refuse_move_then_connect,

@@ -1,7 +1,8 @@
 """Measure the Debian package under systemd, beside that of the latest release.
 
 Three hosts with default settings: idle CPU and memory, and the time from power-on of
-all hosts until examples/control-plane.yaml serves a client.
+all hosts until examples/control-plane.yaml serves a client. With --portable, the
+portable package is measured beside the Debian package.
 """
 
 import argparse
@@ -21,10 +22,11 @@ from scripts.lab.forming import form_on_rack
 from scripts.lab.rack import NETWORK
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
+from scripts.lab.traffic import interruptions
 from scripts.lab.waiting import wait_until
 from tests.bench.idle import OWN_PARTS, SECONDS, observe, processes
 from tests.compat.release import LATEST, released_package
-from tests.lab.debian import clusterd_package
+from tests.lab.debian import clusterd_package, portable_packages
 from tests.lab.howto.debian_cluster import (
     Entry,
     SwitchTraffic,
@@ -41,19 +43,24 @@ def main(arguments):
     parser.add_argument(
         "--many", action="store_true", help="only idle, with 50 resources"
     )
+    parser.add_argument("--cuts", type=int, default=3, help="power cuts of the holder")
+    parser.add_argument("--portable", action="store_true", help="measure that package")
     options = parser.parse_args(arguments)
     rows = defaultdict(lambda: defaultdict(list))
     with tempfile.TemporaryDirectory(prefix="clusterd-packaged-") as scratch:
-        packages = {
-            "This checkout": clusterd_package(Path(scratch)),
-            LATEST.version: released_package(LATEST),
-        }
+        native = clusterd_package(Path(scratch, "native"))
+        if options.portable:
+            portable = portable_packages(Path(scratch, "portable")).deb
+            packages = {"Portable": portable, "Debian's Python": native}
+        else:
+            packages = {
+                "This checkout": native,
+                LATEST.version: released_package(LATEST),
+            }
         for _ in range(options.n):
             for name, package in packages.items():
                 with packaged_cluster(package) as rack:
-                    figures = (
-                        _many(rack) if options.many else _measure(rack, options.starts)
-                    )
+                    figures = _many(rack) if options.many else _measure(rack, options)
                     for row, value in figures:
                         rows[row][name].append(value)
     lines = [("", *packages, "Ratio"), ("---",) * 4]
@@ -83,15 +90,17 @@ def packaged_cluster(package):
         yield hosts.rack
 
 
-def _measure(rack, starts):
+def _measure(rack, options):
     first = rack.hosts[0]
     yield from _idle(rack, "no resources")
     example = ROOT / "examples/control-plane.yaml"
     first.run("clusterctl", "config", "apply", example, "--yes")
     yield from _idle(rack, "the example")
-    for _ in range(starts):
+    for _ in range(options.starts):
         yield "From power-on to service (s)", _power_on(rack)
         first.run("clusterctl", "wait")
+    for _ in range(options.cuts):
+        yield "Outage after a power cut of the address's node (s)", _power_cut(rack)
 
 
 def _many(rack):
@@ -163,3 +172,22 @@ def _power_on(rack):
         return min(each.end for each in traffic.since(began) if each.is_ok) - began
     finally:
         traffic.stop()
+
+
+def _power_cut(rack):
+    """Cut the holder's power; return the longest interruption, and boot the holder."""
+    (holder,) = (e for e in rack.hosts if f" {VIP}/" in e.run("ip", "-o", "address"))
+    traffic = SwitchTraffic(Entry("client", lambda: rack.on_switch), VIP, 80)
+    try:
+        wait_until("service", lambda: traffic.is_served(0.0), timeout=120.0)
+        holder.power_off()
+        cut = boot_now()
+        wait_until("the failover", lambda: traffic.is_served(cut), timeout=120.0)
+        seconds = max(end - start for start, end in interruptions(traffic.since(0.0)))
+    finally:
+        traffic.stop()
+    holder.power_on()
+    holder.await_boot()
+    holder.run("clusterctl", "wait", holder.name, "--for", "online")
+    holder.run("clusterctl", "wait")
+    return seconds

@@ -363,3 +363,17 @@ def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(released_site)
     assert shell(host, "systemctl show -P ExecMainStatus clusterd") == "78\n"
     journal = "journalctl -u clusterd"
     wait_until("the reason", lambda: "needs Linux 5.4" in shell(host, journal))
+
+
+def test_install_warns_of_what_the_host_lacks(released_site):
+    host = released_site.spare
+    shell(host, "dpkg --install /lab/new.deb")
+    install = "clusterd install --no-start --web"
+    assert "warning" not in shell(host, install)
+
+    old_kernel = "systemd-run --pipe -p SystemCallFilter=~pidfd_open:ENOSYS"
+    assert "warning: clusterd needs Linux 5.4" in shell(host, f"{old_kernel} {install}")
+    no_cgroups = f"unshare --mount sh -ec 'umount -l -a -t cgroup2; {install}'"
+    assert "warning: without cgroup v2" in shell(host, no_cgroups)
+    shell(host, "chmod o-r /usr/lib/clusterd")
+    assert "`chmod -R a+rX /usr/lib/clusterd`" in shell(host, install)

@@ -27,7 +27,7 @@ title=clusterd
 description=Traffic between the nodes of a cluster, and joining
 ports=7447,7448/tcp|7447/udp
 """
-_FIREWALLD_SERVICE = b"""\
+FIREWALLD_SERVICE = b"""\
 <?xml version="1.0" encoding="utf-8"?>
 <service>
   <short>clusterd</short>
@@ -75,6 +75,11 @@ class Layout:
     zsh: str
     firewalld: Path
 
+    @property
+    def firewalld_service(self) -> Path:
+        """The file that defines clusterd's ports for firewalld."""
+        return self.firewalld / "services/clusterd.xml"
+
 
 LOCAL = Layout(
     units=Path("etc/systemd/system"),
@@ -109,7 +114,7 @@ def system_files(data: PackageData, layout: Layout, scripts: Path) -> dict[Path,
     """Return all files by destination; the commands link to those in `scripts`."""
     files = unit_files(data, layout) | {NEEDRESTART: File(_NEEDRESTART_EXCEPTION)}
     files[UFW_PROFILE] = File(_UFW_PROFILE)
-    files[layout.firewalld / "services/clusterd.xml"] = File(_FIREWALLD_SERVICE)
+    files[layout.firewalld_service] = File(FIREWALLD_SERVICE)
     if scripts != "/" / COMMANDS:
         files |= {COMMANDS / name: Link(scripts / name) for name in command_names()}
     manuals = layout.share / "man/man1"

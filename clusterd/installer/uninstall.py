@@ -1,6 +1,7 @@
 """`clusterd uninstall`: stop the service and remove the system files; data stays."""
 
 import contextlib
+import re
 import socket
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -13,17 +14,22 @@ from clusterd.host.package_data import PackageData
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.install import ROOT, check_target
-from clusterd.installer.manifest import Manifest
+from clusterd.installer.manifest import Manifest, write_entry
 from clusterd.installer.service import DAEMON, DRAIN, systemctl, unit_property
 from clusterd.installer.system_files import (
+    FIREWALLD_SERVICE,
     LOCAL,
     PACKAGE_PREFIX,
+    File,
     scripts_directory,
     system_files,
 )
 from clusterd.state.documents import ResourceDocument, StatusDocument
 
 _HELPER_TIMEOUT = 10.0
+_USES_FIREWALLD_SERVICE = re.compile(
+    rb"""(service name|include service)=["']clusterd["']"""
+)
 
 
 def uninstall(
@@ -48,6 +54,7 @@ def uninstall(
     if data.prefix != PACKAGE_PREFIX:  # Otherwise dpkg or RPM removes the files.
         files = system_files(data, LOCAL, scripts_directory(data))
         report(f"removed {manifest.remove(files, {})} files")
+    _keep_firewalld_service(root, report)
     if is_live:
         systemctl("daemon-reload")
     report(f"kept the data in {paths.data} and {paths.secrets.parent}")
@@ -72,6 +79,19 @@ def check_idle(paths: Paths) -> None:
             f"move them with `clusterctl standby {status['node']} --wait`, or run"
             " `clusterd uninstall --force`",
         )
+
+
+def _keep_firewalld_service(root: Path, report: Callable[[str], None]) -> None:
+    """Leave the service defined while it is in use, or firewalld loads no zone."""
+    settings = (root / LOCAL.firewalld).glob("*/*.xml")
+    if not any(_USES_FIREWALLD_SERVICE.search(e.read_bytes()) for e in settings):
+        return
+    if not (service := root / LOCAL.firewalld_service).exists():
+        write_entry(service, File(FIREWALLD_SERVICE))
+    report(
+        f"kept {service}, because firewalld uses it; to close the ports, run"
+        " `firewall-cmd --permanent --remove-service=clusterd && firewall-cmd --reload`"
+    )
 
 
 def _stop(units: list[str], paths: Paths, report: Callable[[str], None]) -> None:
@@ -108,7 +128,7 @@ def _consequences(status: StatusDocument) -> Iterator[str]:
     yield (
         f"{node} remains a member of cluster {status['cluster']}. To remove it, run"
         f" `clusterctl node remove {node}` on another node; to bring it back,"
-        f" `clusterd install` and `clusterctl online {node}`"
+        f" install clusterd again and run `clusterctl online {node}`"
     )
 
 

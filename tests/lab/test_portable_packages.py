@@ -128,6 +128,7 @@ def check_removal(rack):
         shell(host, removal)
         assert shell(host, LEFTOVERS) == ""
         shell(host, "test -s /var/lib/clusterd/log.db")
+    shell(by_rpm, "firewall-cmd --reload; firewall-cmd --query-port=80/tcp")
 
 
 def test_tutorial_survives_a_power_cut_and_the_packages_can_be_removed(

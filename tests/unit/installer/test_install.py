@@ -161,6 +161,20 @@ def test_uninstall_keeps_only_data_and_edited_files(machine: Machine) -> None:
     assert "removed 0 files" in machine.uninstall()
 
 
+def test_uninstall_keeps_the_firewalld_service_that_a_zone_uses(machine):
+    machine.install()
+    service = machine.root / "etc/firewalld/services/clusterd.xml"
+    definition = service.read_text()
+    zone = machine.root / "etc/firewalld/zones/public.xml"
+    zone.parent.mkdir()
+    zone.write_text('<zone><service name="clusterd"/></zone>')
+
+    assert "--remove-service=clusterd" in machine.uninstall()
+
+    assert service.read_text() == definition
+    assert "edited" not in machine.install()
+
+
 @pytest.mark.parametrize("text", ["{", "[]", '{"../outside": ""}'])
 def test_damaged_manifest_is_refused(machine: Machine, text: str) -> None:
     machine.install()

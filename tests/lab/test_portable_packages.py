@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from scripts.lab.rack import cgroup2_root
+from scripts.lab.cluster import ROOT
+from scripts.lab.rack import call, cgroup2_root
 from scripts.lab.testbed import boot_now
 from tests.lab.debian import (
     PortablePackages,
@@ -31,6 +32,7 @@ from tests.lab.minimal_hosts import (
     shell,
     with_dependencies,
 )
+from tests.lab.tutorial import blocks
 from tests.source_tree import copy_source
 
 pytestmark = [
@@ -81,6 +83,23 @@ PACKAGES = {
     "13": "haproxy python3 procps",
 }
 """What each release gets beside clusterd. Debian 12 stands in for RHEL."""
+WEB_PAGE = ROOT / "docs/howto/use-the-web-api.md"
+WEB_WITH_TLS = """
+mount --make-shared /run  # As on a real host, where systemd mounts credentials there.
+mkdir -p /etc/clusterd /etc/systemd/system/clusterd-web.service.d
+cp /lab/web.pem /etc/clusterd
+cp /lab/tls.conf /etc/systemd/system/clusterd-web.service.d
+systemctl start clusterd-web
+is_ready() {
+    python3 -c 'import ssl, urllib.request as r
+context = ssl.create_default_context(cafile="/lab/web.pem")
+r.urlopen("https://localhost:7440/readyz", context=context)'
+}
+for _ in $(seq 60); do is_ready 2>/dev/null && break; sleep 1; done
+is_ready || { journalctl -u clusterd-web; exit 1; }
+systemctl stop clusterd-web
+rm -r /etc/systemd/system/clusterd-web.service.d
+"""
 RESOURCE_PIDS = "pgrep -f '^python3 -m http.server'; pgrep -ox haproxy"
 LEFTOVERS = """
 ls -d /usr/lib/clusterd /usr/share/clusterd /usr/bin/cluster[dc]* 2>/dev/null || :
@@ -114,6 +133,17 @@ def mixed_hosts(new_directory, packages):
         with ThreadPoolExecutor(2) as pool:
             list(pool.map(install, rack.hosts, PACKAGES))
         yield rack
+
+
+def check_web_process(rack):
+    """Start it on each host with the how-to's drop-in, and see it reach the daemon."""
+    (drop_in,) = (e for e in blocks(WEB_PAGE) if e.kind == "ini")
+    (rack.shared / "tls.conf").write_text("\n".join(drop_in.lines) + "\n")
+    pem = rack.shared / "web.pem"
+    request = ("openssl", "req", "-x509", "-nodes", "-subj", "/CN=localhost")
+    call(*request, "-newkey", "rsa:2048", "-keyout", pem, "-out", pem)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda host: shell(host, WEB_WITH_TLS), rack.hosts))
 
 
 def check_removal(rack):
@@ -154,6 +184,7 @@ def test_tutorial_survives_a_power_cut_and_the_packages_can_be_removed(
         failed[0].await_boot()
         await_servers(rack, rack.hosts)
 
+        check_web_process(rack)
         check_removal(rack)
 
 

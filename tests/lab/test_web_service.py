@@ -25,7 +25,8 @@ TLS = f"""\
 [Service]
 LoadCredential=web.pem:/etc/clusterd/web.pem
 ExecStart=
-ExecStart={sys.prefix}/bin/clusterd-web --listen 0.0.0.0:7440 --tls-cert %d/web.pem
+ExecStart={sys.prefix}/bin/clusterd-web --listen 0.0.0.0:7440 \\
+    --tls-cert ${{CREDENTIALS_DIRECTORY}}/web.pem
 """
 
 

@@ -35,6 +35,8 @@ class LintStep:
     interval: float = 0.0
 
 
+_IMPORT_SDK = "import sys, clusterd.ocf; sys.exit(sys.version_info < (3, 11))"
+
 METADATA_STEP = LintStep("meta-data", (0,), "meta-data must succeed without parameters")
 
 READ_ONLY_STEPS = (
@@ -108,7 +110,9 @@ def _advertised_timeouts(metadata: str, agent: LocalAgent) -> dict[str, float]:
 
 
 def _check_file(file: Path, name: str) -> Iterator[Finding]:
-    if not os.access(file, os.X_OK):
+    if os.statvfs(file).f_flag & os.ST_NOEXEC:
+        yield _error(f"{file} is on a file system that is mounted noexec; move it")
+    elif not os.access(file, os.X_OK):
         yield _error(f"{file} is not executable (chmod 755)")
     if file.stat().st_mode & 0o022:
         yield _error(f"{file} is writable by group or others (chmod 755)")
@@ -136,7 +140,7 @@ def _check_sdk_interpreter(words: list[str]) -> Iterator[Finding]:
     if Path(words[-1]).name == SDK_INTERPRETER:
         return
     try:
-        command = [*words, "-c", "import clusterd.ocf"]
+        command = [*words, "-c", _IMPORT_SDK]
         environment = {**os.environ, "PYTHONSAFEPATH": "1"}
         done = subprocess.run(  # noqa: S603  # The agent is run anyway.
             command,
@@ -179,7 +183,8 @@ def _check_result(
     elif result.outcome is not Outcome.DONE:
         yield _error(f"`{step.action}`: {result.reason}")
     elif result.code not in step.codes:
-        reason = f" ({result.reason})" if result.reason else ""
+        reason = result.reason or run.stderr.strip().rpartition("\n")[2]
+        reason = f" ({reason})" if reason else ""
         text = f"`{step.action}` returned {int(result.code)}{reason}: {step.why}"
         is_minor = step.action == _UNKNOWN_ACTION
         yield _advice(text) if is_minor else _error(text)

@@ -267,6 +267,12 @@ def test_lint_reports_agent_defect(
     assert expected in agent("lint", shop, "port=80", "--lifecycle").out
 
 
+def test_lint_shows_the_last_error_of_an_agent_that_cannot_run(shop: Path) -> None:
+    shop.write_text("#!/usr/bin/env python3\nimport absent_library\n")
+
+    assert "No module named 'absent_library'" in agent("lint", shop).out
+
+
 def test_lint_rejects_non_executable_agent(shop: Path) -> None:
     shop.chmod(0o644)
 

@@ -19,7 +19,7 @@ License: Apache-2.0
 AutoReqProv: no
 Requires: libc.so.6(GLIBC_2.28)(64bit), libstdc++.so.6()(64bit)
 Requires: systemd, (dbus or dbus-1)
-Recommends: haproxy
+Recommends: ca-certificates, haproxy, (iproute or iproute2), nftables
 
 %description
 clusterd keeps virtual IP addresses, load balancers, systemd units and

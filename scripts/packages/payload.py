@@ -23,6 +23,11 @@ PACKAGING = ROOT / "packaging"
 PREFIX = Path("usr/lib/clusterd")
 _SBOM = PREFIX / "share/clusterd/sbom.cdx.json"
 _BUILD_TOOLS = ("pip==", "setuptools==")
+_MANUAL = (
+    *("[A-Z]*.md", "LICENSE", "docs/**/*.md", "docs/images/*", "docs/reference/*.json"),
+    *("resource_agents/README.md", "clusterd/ocf/README.md"),
+    "clusterd/builtin_agents/README.md",
+)
 _WRITE_SYSTEM_FILES = """
 import sys
 from clusterd.host.package_data import PACKAGE_DATA
@@ -170,8 +175,7 @@ def _add_documentation(stage: Path) -> None:
     documents.mkdir(parents=True)
     shutil.copyfile(PACKAGING / "copyright", documents / "copyright")
     # Hints name these pages by their path in the checkout.
-    pages = [*ROOT.glob("docs/**/*.md"), *ROOT.glob("docs/images/*")]
-    for page in (*ROOT.glob("[A-Z]*.md"), *pages):
+    for page in (each for pattern in _MANUAL for each in ROOT.glob(pattern)):
         target = documents / page.relative_to(ROOT)
         target.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(page, target)

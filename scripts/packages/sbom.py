@@ -7,6 +7,16 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+_CPE_PRODUCTS = {
+    "python": "python:python",
+    "openssl": "openssl:openssl",
+    "libsqlite": "sqlite:sqlite",
+    "libexpat": "libexpat_project:libexpat",
+    "libzlib": "zlib:zlib",
+    "liblzma": "tukaani:xz",
+}
+"""The names under which the NVD lists vulnerabilities; it does not know conda's."""
+
 
 class Component(NamedTuple):
     """A bundled library; `sha256` is that of the archive from which it came."""
@@ -54,16 +64,24 @@ def write_sbom(
                 "licenses": [{"license": {"id": "Apache-2.0"}}],
             },
         },
-        "components": [
-            {
-                "type": "library",
-                "name": each.name,
-                "version": each.version,
-                "purl": each.purl,
-                "licenses": [{"license": {"name": each.license}}],
-                "hashes": [{"alg": "SHA-256", "content": each.sha256}],
-            }
-            for each in sorted(components)
-        ],
+        "components": [_entry(each) for each in sorted(components)],
     }
     path.write_text(json.dumps(document, indent=2) + "\n")
+
+
+def _entry(component: Component) -> dict[str, Any]:
+    terms = component.license
+    is_spdx = re.fullmatch(r"\S+( (AND|OR|WITH) \S+)*", terms)
+    entry = {
+        "type": "library",
+        "name": component.name,
+        "version": component.version,
+        "purl": component.purl,
+        "licenses": [
+            {"expression": terms} if is_spdx else {"license": {"name": terms}}
+        ],
+        "hashes": [{"alg": "SHA-256", "content": component.sha256}],
+    }
+    if product := _CPE_PRODUCTS.get(component.name):
+        entry["cpe"] = f"cpe:2.3:a:{product}:{component.version}:*:*:*:*:*:*:*"
+    return entry

@@ -75,6 +75,7 @@ print(any(e.endswith(".0") for e in os.listdir(ssl.get_default_verify_paths().ca
 AGENT = "/usr/lib/clusterd/lib/ocf/resource.d/clusterd/VIP"
 SHARED_FILES = (
     "clusterd/prometheus/clusterd.rules.yaml clusterd/sbom.cdx.json"
+    " doc/clusterd/clusterd/ocf/README.md"
     " ansible/collections/ansible_collections/clusterd/ha/meta/runtime.yml"
 )
 PACKAGES = {

@@ -148,7 +148,8 @@ def _check_namespaces() -> None:
     if problem is not None:
         raise InstallerError(
             f"cannot create the namespaces that separate the nodes: {problem}",
-            "allow user namespaces, or try it in a virtual machine",
+            "allow user namespaces; in a container, which may not mount /proc, try it"
+            " in a virtual machine instead",
         )
 
 

@@ -285,8 +285,9 @@ def _report(
     is_incomplete = result["pending"] or result["skipped"] or others
     if is_for_all and result["upgraded"] and not is_incomplete:
         session.inform(
-            "Next, on each node that runs it: systemctl try-restart clusterd-web\nOnce"
-            " you no longer need to downgrade: clusterctl cluster upgrade finalize"
+            "Next, on each node that runs it: systemctl try-restart clusterd-web\nIf"
+            " this is a new release, once you no longer need to downgrade: clusterctl"
+            " cluster upgrade finalize"
         )
     return Exit.DIFFERS if is_incomplete else Exit.DONE
 

@@ -70,12 +70,20 @@ def _is_installed(program: Path, script: bytes) -> bool:
 
 
 def _wrapper_script(socket_path: Path) -> str:
-    """Return the script; `-I` and `-S` save 10 ms of interpreter startup."""
+    """Return the script; `-I` and `-S` save 10 ms of interpreter startup.
+
+    An upgrade to another Python moves the package while the daemon keeps running. The
+    script then uses that interpreter's own search path.
+    """
     package = str(Path(__file__).resolve().parents[2])
     return (
         f"#!{sys.executable} -IS\n"
         "import sys\n"
-        f"sys.path.insert(0, {package!r})\n"
+        f"if sys.version_info[:2] == {sys.version_info[:2]}:\n"
+        f"    sys.path.insert(0, {package!r})\n"
+        "else:\n"
+        "    import site\n"
+        "    site.main()\n"
         "from clusterd.tools.program import main\n"
         f"sys.exit(main({str(socket_path)!r}))\n"
     )

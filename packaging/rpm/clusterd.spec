@@ -30,6 +30,8 @@ The package includes Python, its libraries and the web interface.
 %install
 cp -al %{_topdir}/stage/. %{buildroot}
 
+%pre -f %{clusterd_scripts}/preinst
+
 %post -f %{clusterd_scripts}/postinst
 
 %preun -f %{clusterd_scripts}/prerm

@@ -211,6 +211,7 @@ def site(released_site):
         site.reconfigure_proxies()
 
         shell(second, f"{INSTALL} /lab/portable.deb")  # With another Python.
+        assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
         site.reconfigure_proxies()
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
         shell(first, "clusterctl cluster upgrade finalize --yes --wait")

@@ -3,12 +3,15 @@
 import asyncio
 import os
 import shlex
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
 from clusterd.api.server import LocalServer
+from clusterd.host import tool_directory
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.status import HoldKind
 from clusterd.tools.program import TOOLS, run
@@ -299,6 +302,19 @@ def test_every_tool_is_installed(tmp_path: Path) -> None:
 
     assert set(CLUSTER_COMMANDS) == set(TOOLS)
     assert all((folder / name).is_file() for name in TOOLS)
+
+
+def test_tools_work_after_an_upgrade_to_another_python(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as old:
+        old.setattr(sys, "version_info", (3, 10, 0))
+        old.setattr(tool_directory, "__file__", f"{tmp_path}/deleted/clusterd/host/x")
+        write_tool_directory(tmp_path, tmp_path / "api.sock")
+
+    out = subprocess.check_output([tmp_path / "pacemakerd", "-$"], text=True)
+
+    assert out.startswith("Pacemaker")
 
 
 @pytest.mark.parametrize(

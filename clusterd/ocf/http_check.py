@@ -86,6 +86,8 @@ class Trust:
             context = ssl.create_default_context(cafile=self.ca_file or None)
         except OSError as error:
             raise ValueError(f"`{self.ca_file}`: {error.strerror or error}") from None
+        # Python 3.13 sets this flag, which refuses most CAs made with `openssl req`.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         if self.insecure:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE

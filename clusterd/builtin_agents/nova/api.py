@@ -218,6 +218,7 @@ class NovaApi:
         if scheme != "https":
             return HTTPConnection(address, timeout=TIMEOUT)
         context = ssl.create_default_context(cafile=self._account.ca_file or None)
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # As before Python 3.13.
         return HTTPSConnection(address, timeout=TIMEOUT, context=context)
 
 

@@ -1,6 +1,7 @@
 """The HTTP health check client: URLs, status lists and response parsing."""
 
 import socket
+import ssl
 import threading
 import time
 from collections.abc import Iterator
@@ -267,3 +268,17 @@ def test_invalid_request_header_is_rejected_without_showing_its_value() -> None:
         fetch(url, method="GET", seconds=2, trust=Trust(), headers={"A": "secret\0"})
 
     assert "secret" not in str(raised.value)
+
+
+def test_private_ca_needs_no_extensions_under_python_3_13(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    strict = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    strict.verify_flags |= ssl.VERIFY_X509_STRICT
+    monkeypatch.setattr(ssl, "create_default_context", lambda **_: strict)
+
+    context = Trust().context()
+
+    assert not context.verify_flags & ssl.VERIFY_X509_STRICT
+    assert context.verify_mode == ssl.CERT_REQUIRED
+    assert context.check_hostname

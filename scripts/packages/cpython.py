@@ -89,7 +89,9 @@ def _copy_runtime(source: Path, prefix: Path) -> None:
     for library in source.glob("lib/lib*.so.*"):
         shutil.copy(library, prefix / "lib", follow_symlinks=False)
     (prefix / "bin").mkdir()
-    shutil.copy(source / "bin" / python, prefix / "bin/python")
+    shutil.copy(source / "bin" / python, prefix / "bin")
+    # dpkg installs links last, so agents get a new Python only after its library.
+    (prefix / "bin/python").symlink_to(python)
 
 
 def _component(record: dict[str, Any]) -> Component:

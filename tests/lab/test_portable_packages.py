@@ -169,6 +169,7 @@ def test_tutorial_survives_a_power_cut_and_the_packages_can_be_removed(
     with mixed_hosts(new, portable_packages(new("source"))) as rack:
         oldest, by_rpm, _ = rack.hosts
         assert shell(oldest, TRUSTS_A_CA) == "True\n"
+        shell(oldest, "test -L /usr/lib/clusterd/bin/python")  # dpkg replaces it last.
         for host in rack.hosts:
             shell(host, f"{AGENT} meta-data; cd /usr/share; ls -L {SHARED_FILES}")
         failed = []

@@ -234,6 +234,26 @@ def test_client_that_gave_up_on_a_silent_writer_does_not_block_the_next_one(
     assert proxy.get(PORT).member == "b"
 
 
+def test_client_that_ended_only_tls_does_not_block_the_next_writer(
+    proxy: Proxy, a: Member, b: Member
+) -> None:
+    proxy.secret("site")
+    front = {"tls": ("site",)}
+    proxy.run("start", spec_of(proxy, {a: READY, b: STANDBY}, front, **SINGLE))
+    with proxy.connect_tls(PORT, None) as impatient:
+        impatient.sendall(b"POST /slow HTTP/1.0\r\n\r\n")
+        assert a.entered.wait(10)
+        impatient.settimeout(0.1)
+        with pytest.raises(TimeoutError):
+            impatient.unwrap()
+
+        proxy.sync(spec_of(proxy, {a: STANDBY, b: READY}, front, **SINGLE))
+
+    with proxy.connect_tls(PORT, None) as later, later.makefile("rb") as response:
+        later.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        assert b'"member": "b"' in response.read()
+
+
 def switching(
     proxy: Proxy, modes: dict[Member, ServerMode], **options: Any
 ) -> ProxySpec:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from contextlib import closing
 
 from clusterd.balancing.failures import pool_failures
+from clusterd.balancing.haproxy_config import endpoints
 from clusterd.balancing.modes import (
     find_writers,
     must_close,
@@ -19,6 +20,7 @@ from clusterd.builtin_agents.haproxy.switchover import (
 )
 from clusterd.builtin_agents.haproxy.workers import CURRENT, Session, Workers
 from clusterd.model.proxy import ProxySpec, ServerMode, SyncResult
+from clusterd.netlink.route import parse_ip
 from clusterd.netlink.tcp_sockets import ESTABLISHED, TcpSockets
 from clusterd.ocf.faults import Failed
 
@@ -44,7 +46,7 @@ def retire_writers(workers: Workers, spec: ProxySpec) -> None:
         if not commands and not closed:
             return
         waited = time.monotonic() - began
-        if waited > _HALF_CLOSED_AFTER and not _has_forbidden_client(workers, spec):
+        if waited > _HALF_CLOSED_AFTER and not _reset_forbidden_clients(workers, spec):
             return
         if waited > _CLOSE_TIMEOUT:
             raise Failed(
@@ -82,20 +84,28 @@ def apply_modes(workers: Workers, spec: ProxySpec) -> SyncResult:
     return SyncResult(busy=busy, down=tuple(down), failures=failures)
 
 
-def _has_forbidden_client(workers: Workers, spec: ProxySpec) -> bool:
-    """Tell whether a client can still send to a former writer of a `single` pool."""
+def _reset_forbidden_clients(workers: Workers, spec: ProxySpec) -> bool:
+    """Reset the clients of former writers; return whether any was still connected.
+
+    A client that has ended only TLS is closed for HAProxy, but not for the kernel.
+    """
     is_forbidden = _forbidden_test(spec, single_pools(spec))
     sessions = (e for each in (CURRENT, *workers.old()) for e in workers.sessions(each))
     peers = {each.peer for each in sessions if is_forbidden(each)}
+    listeners = {(parse_ip(ip), port) for ip, port in endpoints(spec)}
     try:
         with closing(TcpSockets()) as sockets:
-            found = sockets.connections()
+            clients = [
+                e
+                for e in sockets.connections()
+                if e.state == ESTABLISHED and (e.peer_ip, e.peer_port) in peers
+            ]
+            for each in clients:
+                if (each.ip, each.port) in listeners:
+                    sockets.abort(each)
     except OSError:
         return bool(peers)
-    return None in peers or any(
-        each.state == ESTABLISHED and (each.peer_ip, each.peer_port) in peers
-        for each in found
-    )
+    return None in peers or bool(clients)
 
 
 def _close_in_old_workers(

@@ -108,6 +108,7 @@ class ClusterClient:
         parts, connection = urlsplit(url), None
         if parts.scheme == "https":
             tls = ssl.create_default_context(cafile=self.ca_file)
+            tls.verify_flags &= ~ssl.VERIFY_X509_STRICT  # As before Python 3.13.
             connection = HTTPSConnection(
                 parts.netloc, timeout=self.timeout, context=tls
             )

@@ -1,13 +1,14 @@
 """A client for the few Keystone and Nova requests that `NovaRecovery` needs."""
 
 import json
-import ssl
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import quote, urlsplit
+
+from clusterd.ocf.http_check import Trust
 
 MICROVERSION = "compute 2.53"
 """The first with service UUIDs. From 2.95 on, evacuated instances stay stopped."""
@@ -217,8 +218,7 @@ class NovaApi:
     def _connection(self, scheme: str, address: str) -> HTTPConnection:
         if scheme != "https":
             return HTTPConnection(address, timeout=TIMEOUT)
-        context = ssl.create_default_context(cafile=self._account.ca_file or None)
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # As before Python 3.13.
+        context = Trust(ca_file=self._account.ca_file).context()
         return HTTPSConnection(address, timeout=TIMEOUT, context=context)
 
 

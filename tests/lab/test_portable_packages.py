@@ -101,11 +101,14 @@ is_ready || { journalctl -u clusterd-web; exit 1; }
 systemctl stop clusterd-web
 rm -r /etc/systemd/system/clusterd-web.service.d
 """
-RESOURCE_PIDS = "pgrep -f '^python3 -m http.server'; pgrep -ox haproxy"
-LEFTOVERS = """
+OWN_PROXY = "^[^ ]*haproxy .*/run/clusterd"
+"""Not the one of haproxy.service, which Debian starts."""
+RESOURCE_PIDS = f"pgrep -f '^python3 -m http.server'; pgrep -of '{OWN_PROXY}'"
+LEFTOVERS = f"""
 ls -d /usr/lib/clusterd /usr/share/clusterd /usr/bin/cluster[dc]* 2>/dev/null || :
 find /etc/systemd /usr/lib/systemd /lib/systemd -name 'clusterd*'
-pgrep -a 'clusterd|haproxy' || :
+pgrep -a clusterd || :
+pgrep -af '^/usr/lib/clusterd|^clusterd|{OWN_PROXY}' || :
 """
 
 

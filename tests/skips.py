@@ -11,7 +11,7 @@ import pytest
 ALLOWED = (
     "marked long",
     # Data from outside the repository, which a plain clone does not have.
-    "--(adoption|corpus|compat|releases|raft-scenarios)",
+    "--(adoption|corpus|compat|raft-scenarios)",
     # Properties of the machine that no package changes.
     "needs a cgroup that limits memory",
     "cgroup v1",

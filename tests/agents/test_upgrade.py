@@ -3,6 +3,7 @@
 import ast
 import importlib
 import inspect
+import os
 import shutil
 import sys
 from collections.abc import Iterator
@@ -111,6 +112,10 @@ def test_every_released_public_name_and_parameter_still_exists() -> None:
     assert missing == []
 
 
+@pytest.mark.skipif(
+    not inspect.isbuiltin(os.pidfd_open),
+    reason="0.1.0 needs another Python, which has os.pidfd_open",
+)
 @pytest.mark.parametrize("in_place", [True, False], ids=["in place", "side by side"])
 def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) -> None:
     """In place its preload is stale; side by side it forks with the old SDK loaded."""

@@ -101,7 +101,7 @@ is_ready || { journalctl -u clusterd-web; exit 1; }
 systemctl stop clusterd-web
 rm -r /etc/systemd/system/clusterd-web.service.d
 """
-OWN_PROXY = "^[^ ]*haproxy .*/run/clusterd"
+OWN_PROXY = "^[^ ]*haproxy .*/run/resource-agents/"
 """Not the one of haproxy.service, which Debian starts."""
 RESOURCE_PIDS = f"pgrep -f '^python3 -m http.server'; pgrep -of '{OWN_PROXY}'"
 LEFTOVERS = f"""
@@ -156,6 +156,7 @@ def check_removal(rack):
     removals = {by_rpm: "rpm --erase clusterd", by_deb: "apt-get remove -y clusterd"}
     for host, removal in removals.items():
         assert "standby" in shell(host, f"! {removal}")
+        assert "haproxy" in shell(host, LEFTOVERS)
     for host in removals:
         shell(host, f"clusterctl standby {host.name} --yes --wait")
     for host, removal in removals.items():

@@ -3,7 +3,6 @@
 import ast
 import importlib
 import inspect
-import os
 import shutil
 import sys
 from collections.abc import Iterator
@@ -13,7 +12,14 @@ import pytest
 
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 from tests.agents.runner import AGENTS, ROOT, Resource
-from tests.compat.release import RELEASES, SECOND, Release, released_tree
+from tests.compat.release import (
+    FIRST,
+    RELEASES,
+    SECOND,
+    Release,
+    released_tree,
+    require_runnable,
+)
 from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.process
@@ -112,13 +118,10 @@ def test_every_released_public_name_and_parameter_still_exists() -> None:
     assert missing == []
 
 
-@pytest.mark.skipif(
-    not inspect.isbuiltin(os.pidfd_open),
-    reason="0.1.0 needs another Python, which has os.pidfd_open",
-)
 @pytest.mark.parametrize("in_place", [True, False], ids=["in place", "side by side"])
 def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) -> None:
     """In place its preload is stale; side by side it forks with the old SDK loaded."""
+    require_runnable(FIRST)
     tree = tmp_path / "tree"
     shutil.copytree(released_tree() / "clusterd", tree / "clusterd")
     with running_runner(tmp_path, prefix=_from_tree(tree)) as runner:

@@ -2,6 +2,7 @@
 
 import compileall
 import fcntl
+import inspect
 import io
 import json
 import os
@@ -96,6 +97,12 @@ def require_history(release):
         or subprocess.run(command, capture_output=True, check=False).returncode
     ):
         pytest.skip(f"{release.name} is not in this clone: git fetch --unshallow")
+
+
+def require_runnable(release):
+    """Skip the calling test if the release's daemon cannot run on this Python."""
+    if release is FIRST and not inspect.isbuiltin(getattr(os, "pidfd_open", None)):
+        pytest.skip("0.1.0 needs another Python, which has os.pidfd_open")
 
 
 def _cached(release, kind, create):

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+from tests.source_tree import ROOT
+
 WITHOUT_THE_CALLS = """
 import os, signal, subprocess
 for name in ("pidfd_open", "memfd_create", "P_PIDFD"):
@@ -29,3 +31,21 @@ def test_importing_clusterd_adds_working_system_calls() -> None:
     )
 
     assert output.split() == ["9", "gone", "3", "False", "False"]
+
+
+def test_adding_them_loads_no_slow_module_and_reaches_a_later_import_of_signal():
+    program = """
+import os, sys, _signal
+vars(os).pop("pidfd_open", None)
+vars(_signal).pop("pidfd_send_signal", None)
+import clusterd
+print(sorted({"ctypes", "enum", "signal", "typing"} & sys.modules.keys()))
+import signal
+print(signal.pidfd_send_signal.__module__)
+"""
+
+    output = subprocess.check_output(
+        [sys.executable, "-S", "-c", program], text=True, cwd=ROOT
+    )
+
+    assert output.splitlines() == ["[]", "clusterd.missing_syscalls"]

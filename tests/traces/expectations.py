@@ -8,7 +8,12 @@ from difflib import unified_diff
 
 from tests.traces.recording import pacemaker_steps
 from tests.traces.service import format_lists
-from tests.traces.steps import order_violations, steps_of
+from tests.traces.steps import (
+    are_pre_notifications,
+    order_violations,
+    steps_of,
+    without_repeats,
+)
 
 _PHASES = ("demote", "stop", "start", "promote")
 _EFFECTS = {
@@ -21,11 +26,11 @@ _EFFECTS = {
 
 def mismatch(scenario, calls, *, has_hand_over=False):
     """Describe how clusterd's calls violate the expectations; empty if they do not."""
-    violations = order_violations(calls, _are_pre_notifications)
+    violations = order_violations(calls, are_pre_notifications)
     expected, found = _expected_steps(scenario), steps_of(calls)
     if has_hand_over:
         expected, found = (
-            _without_repeats(_with_current_lists(each)) for each in (expected, found)
+            without_repeats(_with_current_lists(each)) for each in (expected, found)
         )
     lines = [list(map(str, each)) for each in (expected, found)]
     diff = unified_diff(*lines, "expected", "clusterd", n=100, lineterm="")
@@ -64,25 +69,6 @@ def _blocked_primary(scenario):
     ours = "stop=n3 promote=n2 active=n1,n2,n3 unpromoted=n1,n2,n3"
     steps = pacemaker_steps(scenario)
     return [e._replace(lists=ours) if e.lists == theirs else e for e in steps]
-
-
-def _are_pre_notifications(first, then):
-    """Tell whether two calls may overlap (`Overlapping pre-notifications`)."""
-    return first.action.startswith("pre-") and then.action.startswith("pre-")
-
-
-def _without_repeats(steps):
-    """Merge equal pre-notifications in a row (`Repeated pre-notification`)."""
-    merged = []
-    for step in steps:
-        is_repeat = merged and merged[-1]._replace(nodes=step.nodes) == step
-        if is_repeat and step.action.startswith("pre-"):
-            nodes = {*merged.pop().nodes.split(","), *step.nodes.split(",")}
-            kept = sorted(each for each in nodes if f"{each}!" not in nodes)
-            merged.append(step._replace(nodes=",".join(kept)))
-        else:
-            merged.append(step)
-    return merged
 
 
 def _with_current_lists(steps):

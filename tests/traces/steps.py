@@ -27,6 +27,25 @@ def steps_of(calls):
     return [_step(each) for each in _groups(calls)]
 
 
+def are_pre_notifications(first, then):
+    """Tell whether two calls may overlap (`Overlapping pre-notifications`)."""
+    return first.action.startswith("pre-") and then.action.startswith("pre-")
+
+
+def without_repeats(steps):
+    """Merge equal pre-notifications in a row (`Repeated pre-notification`)."""
+    merged = []
+    for step in steps:
+        is_repeat = merged and merged[-1]._replace(nodes=step.nodes) == step
+        if is_repeat and step.action.startswith("pre-"):
+            nodes = {*merged.pop().nodes.split(","), *step.nodes.split(",")}
+            kept = sorted(each for each in nodes if f"{each}!" not in nodes)
+            merged.append(step._replace(nodes=",".join(kept)))
+        else:
+            merged.append(step)
+    return merged
+
+
 def order_violations(calls, may_overlap=lambda _first, _then: False):
     """Describe each call that began before one that it must wait for had ended."""
     groups = _groups(each for each in calls if each.action != "monitor")
@@ -67,14 +86,30 @@ def _calls_before(call, calls, resource, action):
 
 
 def _groups(calls):
-    groups, previous = [], None
+    groups = []
     for call in sorted(calls, key=lambda each: (each.resource, each.began)):
-        kind = (call.resource, call.action, call.lists)
-        if kind != previous or any(each.node == call.node for each in groups[-1]):
-            groups.append([])
-        groups[-1].append(call)
-        previous = kind
+        if (group := _group_of(call, groups)) is None:
+            groups.append([call])
+        else:
+            group.append(call)
     return groups
+
+
+def _group_of(call, groups):
+    """Return the step that a call continues. Pre-notifications can interleave."""
+    for group in reversed(groups):
+        if any(each.node == call.node for each in group):
+            return None
+        first = group[0]
+        if _kind(first) == _kind(call):
+            return group
+        if not are_pre_notifications(first, call):
+            return None
+    return None
+
+
+def _kind(call):
+    return call.resource, call.action, call.lists
 
 
 def _step(group):

@@ -11,7 +11,7 @@ from tests.lab.traces.managers import Clusterd, Pacemaker, running
 from tests.traces.expectations import mismatch
 from tests.traces.recording import pacemaker_steps, store_pacemaker_steps
 from tests.traces.scenarios import SCENARIOS, play
-from tests.traces.steps import order_violations, steps_of
+from tests.traces.steps import order_violations, steps_of, without_repeats
 
 pytestmark = [
     pytest.mark.lab,
@@ -36,7 +36,10 @@ class TestPacemaker:
         assert order_violations(calls) == []
         if pytestconfig.getoption("--accept"):
             store_pacemaker_steps(scenario, steps_of(calls))
-        assert steps_of(calls) == pacemaker_steps(scenario)
+        # If Pacemaker stores a failure's attributes after a transition has begun,
+        # it aborts that transition and sends the pre-notification again.
+        found, recorded = steps_of(calls), pacemaker_steps(scenario)
+        assert without_repeats(found) == without_repeats(recorded)
 
 
 class TestClusterd:

@@ -7,6 +7,8 @@ import pytest
 from tests.traces.expectations import mismatch
 from tests.traces.in_memory import InMemory
 from tests.traces.scenarios import SCENARIOS, Scenario, play
+from tests.traces.service import Call
+from tests.traces.steps import steps_of
 
 EVERY_STEP = range(100)
 SWITCHOVER = Scenario("switchover", "promote", "n2", "success", "undisturbed")
@@ -73,3 +75,20 @@ def test_comparison_rejects_any_missing_or_overtaken_call():
         late = replace(call, ended=calls[-1].ended)
         assert mismatch(SWITCHOVER, others, has_hand_over=True), call
         assert mismatch(SWITCHOVER, [*others, late], has_hand_over=True), call
+
+
+@pytest.mark.parametrize(
+    ("order", "expected"),
+    [
+        ("pre-stop:n2 pre-demote:n2 pre-stop:n1 pre-demote:n1", ["n1,n2", "n1,n2"]),
+        ("pre-stop:n2 pre-demote:n1 pre-stop:n1", ["n2", "n1", "n1"]),
+        ("pre-stop:n2 stop:n2 pre-stop:n1", ["n2", "n2", "n1"]),
+    ],
+)
+def test_only_pre_notifications_of_different_nodes_interleave(order, expected):
+    calls = [
+        Call("db", *each.split(":"), lists="", began=began, status=0)
+        for began, each in enumerate(order.split())
+    ]
+
+    assert [each.nodes for each in steps_of(calls)] == expected

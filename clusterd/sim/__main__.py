@@ -107,7 +107,7 @@ def _try_mutants(options: argparse.Namespace) -> int:
         tried = 0
         caught = None
         # Left to the garbage collector, the wait for the workers would run in a
-        # finalizer, where Python ignores the exception of SIGTERM or Ctrl-C.
+        # finalizer, where Python ignores the exception of Ctrl-C.
         with closing(_run_seeds(options, name)) as results:
             for result in results:
                 tried += 1
@@ -240,7 +240,9 @@ def _terminate(*_: object) -> NoReturn:
     """Kill the workers and exit; the pool would wait for their queued seeds."""
     for worker in active_children():
         worker.kill()
-    sys.exit(128 + signal.SIGTERM)
+        worker.join()
+    # An exception could interrupt the pool while it starts, and fail its shutdown.
+    os._exit(128 + signal.SIGTERM)
 
 
 if __name__ == "__main__":

@@ -106,8 +106,6 @@ def _try_mutants(options: argparse.Namespace) -> int:
     for name in names:
         tried = 0
         caught = None
-        # Left to the garbage collector, the wait for the workers would run in a
-        # finalizer, where Python ignores the exception of Ctrl-C.
         with closing(_run_seeds(options, name)) as results:
             for result in results:
                 tried += 1
@@ -236,16 +234,22 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _terminate(*_: object) -> NoReturn:
+def _terminate(number: int, _frame: object) -> NoReturn:
     """Kill the workers and exit; the pool would wait for their queued seeds."""
     for worker in active_children():
         worker.kill()
         worker.join()
+    if number == signal.SIGINT:
+        # A shell ends its loop only if the command died of the signal.
+        signal.signal(number, signal.SIG_DFL)
+        signal.raise_signal(number)
     # An exception could interrupt the pool while it starts, and fail its shutdown.
-    os._exit(128 + signal.SIGTERM)
+    os._exit(128 + number)
 
 
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, _terminate)
+    if signal.getsignal(signal.SIGINT) != signal.SIG_IGN:
+        signal.signal(signal.SIGINT, _terminate)
     gc.freeze()  # Keep imported modules out of the per-seed collection.
     sys.exit(main())

@@ -34,12 +34,12 @@ class TestPacemaker:
         calls = play(scenario, manager)
 
         assert order_violations(calls) == []
-        if pytestconfig.getoption("--accept"):
-            store_pacemaker_steps(scenario, steps_of(calls))
         # If Pacemaker stores a failure's attributes after a transition has begun,
         # it aborts that transition and sends the pre-notification again.
-        found, recorded = steps_of(calls), pacemaker_steps(scenario)
-        assert without_repeats(found) == without_repeats(recorded)
+        found = without_repeats(steps_of(calls))
+        if pytestconfig.getoption("--accept"):
+            store_pacemaker_steps(scenario, found)
+        assert found == pacemaker_steps(scenario)
 
 
 class TestClusterd:

@@ -34,7 +34,7 @@ _BUSY_RETRIES, _BUSY_INTERVAL = 10, 0.005
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the guard until SIGTERM; the kernel's timers keep running after it."""
+    """Run the guard; the kernel's timers keep running after its exit."""
     options = _parse_arguments(arguments)
     path: Path = options.socket
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o755)

@@ -34,6 +34,7 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
+from clusterd.host.process import is_final_shutdown
 from clusterd.host.realtime import BootTimer
 
 IDLE_TIMEOUT = 600.0
@@ -95,27 +96,39 @@ class Server:
         """The last lease of each connection: the next one may refer to it."""
         self._pending_events: list[JsonObject] = []
         self._is_shutting_down = False
+        self._is_terminated = False
         self._selector = selectors.DefaultSelector()
         for each in (listener, self._timer, network):
             self._selector.register(each, selectors.EVENT_READ)
 
     def run(
-        self,
-        stop: socket.socket,
-        yield_to_successor: Callable[[float | None], bool] | None = None,
+        self, stop: socket.socket, yield_to_successor: Callable[[float | None], bool]
     ) -> None:
-        """Serve until `stop` becomes readable; at SIGUSR1, until a successor serves."""
+        """Serve until `stop` reports a signal; at SIGUSR1, until a successor serves.
+
+        Other signals end the guard only once it holds nothing. They may have ended the
+        daemon too, and then nothing else would release the resources.
+        """
         self._selector.register(stop, selectors.EVENT_READ)
         enforcer = self._enforcer
-        while not self._is_shutting_down or enforcer.is_releasing:
+        while not self._may_exit():
             if self._step(stop):
                 continue
-            if yield_to_successor is None or _read_signal(stop) != signal.SIGUSR1:
+            number = _read_signal(stop)
+            if number == signal.SIGUSR1:
+                is_busy = enforcer.is_releasing or enforcer.is_frozen
+                if not is_busy and self._hand_over(yield_to_successor):
+                    return
+            elif not number or is_final_shutdown():
                 break
-            is_busy = enforcer.is_releasing or enforcer.is_frozen
-            if not is_busy and self._hand_over(yield_to_successor):
-                return
+            else:
+                self._is_terminated = True
         self._feeder.stop(is_holding=enforcer.is_holding or enforcer.is_overdue)
+
+    def _may_exit(self) -> bool:
+        if self._is_shutting_down and not self._enforcer.is_releasing:
+            return True
+        return self._is_terminated and not self._enforcer.is_holding
 
     def _hand_over(self, yield_to_successor: Callable[[float | None], bool]) -> bool:
         """Return whether a successor serves. Either way, clients must reconnect."""
@@ -136,7 +149,7 @@ class Server:
         return has_successor
 
     def _step(self, stop: socket.socket) -> bool:
-        """Run one loop iteration; return False if the guard should exit."""
+        """Run one loop iteration; return False at a signal or the idle timeout."""
         self._update_idle_timer()
         due = (self._enforcer.deadline(), self._feeder.deadline(), self._idle_exit_at)
         self._timer.set(min((at for at in due if at is not None), default=None))

@@ -243,3 +243,14 @@ def machine_boot_id() -> str:
     first = Path("/proc/1/stat").read_text(encoding="utf-8", errors="replace")
     started = first.rpartition(")")[2].split()[19]  # Field 22, proc(5).
     return f"{boot[:8]}-{started}"
+
+
+def is_final_shutdown() -> bool:
+    """Tell whether systemd has stopped all units and is killing what is left.
+
+    For that, process 1 executes systemd-shutdown(8). The kernel truncates the name.
+    """
+    try:
+        return Path("/proc/1/comm").read_bytes() == b"systemd-shutdow\n"
+    except OSError:
+        return False

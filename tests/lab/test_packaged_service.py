@@ -206,6 +206,29 @@ def logging_unit(name, dependencies=""):
     )
 
 
+def reboot(host: SystemdHost) -> None:
+    """Run `systemctl reboot`, and wait until the host has ended."""
+    host.run("systemctl", "reboot")
+    deadline = time.monotonic() + TIMEOUT
+    while Path(f"/proc/{host.pid}").exists():
+        if time.monotonic() > deadline:
+            diagnostics = "systemctl list-jobs; ps ax; journalctl -n 40"
+            pytest.fail(host.run("sh", "-c", diagnostics)[1])
+        time.sleep(0.1)
+
+
+def test_guard_with_a_hanging_stop_does_not_delay_a_reboot(host: SystemdHost) -> None:
+    """At the end of a shutdown, systemd waits 90 s for a process to obey SIGTERM."""
+    commands = {"start_command": "true", "stop_command": "sleep 1003"}
+    resources = {"hook": {"agent": "clusterd:Script", "params": commands}}
+    host.write("/etc/demo.yaml", json.dumps({"resources": resources}))
+    ctl(host, "config apply /etc/demo.yaml --yes --wait")
+    assert host.run("sh", "-c", STOP_WITHOUT_DRAIN)[0] == 0
+    host.wait_until("pgrep -f '^sleep 1003'")
+
+    reboot(host)
+
+
 def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> None:
     """Covers a unit found running, an init script and a wrapper with a worker."""
     with host_disk() as disk:
@@ -239,13 +262,8 @@ def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> No
                 assert f"systemctl disable {unit}" in health
             assert "script.service" not in health
             host.wait_until("test -d /var/lib/clusterd/boot-blocks/worker.service.d")
-            host.run("sh", "-c", ": >/var/log/units; systemctl reboot")
-            deadline = time.monotonic() + TIMEOUT
-            while Path(f"/proc/{host.pid}").exists():
-                if time.monotonic() > deadline:
-                    diagnostics = "systemctl list-jobs; ps ax; journalctl -n 40"
-                    pytest.fail(host.run("sh", "-c", diagnostics)[1])
-                time.sleep(0.1)
+            host.write("/var/log/units", "")
+            reboot(host)
 
         with systemd_host(BIND_MOUNTS, disk) as host:
             host.wait_until("systemctl is-active clusterd")

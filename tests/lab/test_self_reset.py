@@ -184,6 +184,30 @@ class TestThreeVoters:
 
         site.check_reset_before_failover()
 
+    @pytest.mark.parametrize(
+        "command",
+        [
+            "systemctl mask --now clusterd",
+            pytest.param(
+                "systemctl mask clusterd; systemctl kill --kill-who=main -s9 clusterd",
+                marks=pytest.mark.long,
+            ),
+        ],
+        ids=["stopped", "crashed"],
+    )
+    def test_masked_service_stops_the_resource_before_the_successor_starts(
+        self, site, command
+    ):
+        """A masked unit has no drain, and all its processes get SIGTERM."""
+        site.deploy(OWN_AGENT)
+
+        shell(site.holder, command)
+
+        site.wait("the failover", lambda: len(site.workers()) > 1)
+        assert not site.holder.path("/run/announced").exists()
+        assert (len(site.workers()), site.holder.resets) == (2, [])
+        shell(site.holder, "systemctl unmask clusterd; systemctl start clusterd")
+
     @pytest.mark.long
     @pytest.mark.parametrize("fault", ["fails", "hangs"])
     def test_host_that_returns_in_time_is_awaited_and_not_reset(self, site, fault):

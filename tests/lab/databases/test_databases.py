@@ -78,9 +78,8 @@ def lose_quorum(site):
     for host in hosts:
         host.cut_off()
     for host in hosts:  # The next guard kills what is frozen.
-        shell(
-            host, f"until {IS_FROZEN}; do sleep 0.2; done; pkill -f '[c]lusterd.guard'"
-        )
+        kill = "pkill -KILL -f '[c]lusterd.guard'"
+        shell(host, f"until {IS_FROZEN}; do sleep 0.2; done; {kill}")
     for host in hosts:
         shell(host, "while pgrep -x postgres; do sleep 0.5; done")
     # Both replicas together could fail over before the primary is admitted.

@@ -229,6 +229,16 @@ def test_guard_with_a_hanging_stop_does_not_delay_a_reboot(host: SystemdHost) ->
     reboot(host)
 
 
+def test_drain_of_a_masked_service_does_not_delay_a_reboot(host: SystemdHost) -> None:
+    """The drain stops units over D-Bus, so the bus must outlive it."""
+    host.write("/etc/demo.yaml", "resources: {web: {agent: systemd:web}}")
+    ctl(host, "config apply /etc/demo.yaml --yes --wait")
+    script = "ln -sf /dev/null /etc/systemd/system/clusterd.service"
+    assert host.run("sh", "-c", f"{script} && systemctl daemon-reload")[0] == 0
+
+    reboot(host)
+
+
 def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> None:
     """Covers a unit found running, an init script and a wrapper with a worker."""
     with host_disk() as disk:

@@ -209,6 +209,17 @@ class TestThreeVoters:
         shell(site.holder, "systemctl unmask clusterd; systemctl start clusterd")
 
     @pytest.mark.long
+    def test_daemon_that_is_killed_during_its_drain_leaves_the_guard(self, site):
+        """The how-to gives this command for a stop that takes too long."""
+        site.deploy(OWN_AGENT)
+        shell(site.holder, "touch /run/stop-hangs; systemctl stop --no-block clusterd")
+        site.wait("the stop", lambda: site.lines("stops"))
+
+        site.signal_daemon("KILL")
+
+        site.check_reset_before_failover()
+
+    @pytest.mark.long
     @pytest.mark.parametrize("fault", ["fails", "hangs"])
     def test_host_that_returns_in_time_is_awaited_and_not_reset(self, site, fault):
         site.deploy(OWN_AGENT)

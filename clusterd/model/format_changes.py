@@ -158,3 +158,5 @@ PROBLEM_ALERTS_FORMAT = 5
 REPLICATION_RECORD_FORMAT = 5
 """The agent of a primary can record its synchronous replicas. Before, they were derived
 from the promotion scores."""
+
+# Format 6, version 0.6.0.

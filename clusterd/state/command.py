@@ -53,6 +53,7 @@ class Finalize:
     """See `Replicated`."""
     excludes_format_3: bool = False
     excludes_format_4: bool = False
+    excludes_format_5: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -121,6 +121,8 @@ class Replicated:
     """The default of the property `self-reset`: the cluster began with format 5."""
     unique_id: str = ""
     """The cluster ID; a rename keeps it, and a restore makes a new one (format 5)."""
+    excludes_format_5: bool = False
+    """Set from format 6 on, to stop version 0.5.0."""
 
     @property
     def awaits_confirmation(self) -> bool:

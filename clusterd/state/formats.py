@@ -115,7 +115,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         reset = partial(replace, ignores_target=False)
         tops = tuple(map_primitives(each, reset) for each in configuration.resources)
         configuration = replace(configuration, resources=tops)
-    parts = ["properties", "balancer_api"] if number < FORMAT_5 else []
+    parts = ["properties", "balancer_api"] if number < FORMAT else []
     if number < FORMAT_4 and any(_clone_settings(configuration)):
         parts.append("resources")
     if number < FORMAT_3:

@@ -17,13 +17,21 @@ from clusterd.model.names import history_name
 from clusterd.model.replication import ReplicationRecord
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
-from clusterd.model.status import REJOIN, Hold, HoldKind, Move, Operation
+from clusterd.model.status import (
+    REJOIN,
+    Hold,
+    HoldKind,
+    Move,
+    Operation,
+    OwedNotification,
+)
 from clusterd.model.tiebreaker import TiebreakerRound
 from clusterd.model.user import Role, TokenKind, User, UserToken
 from clusterd.policy.plan import plan
 from clusterd.safety.timing import DEFAULT, FAST
 from clusterd.state import command as commands
 from clusterd.state.backup import saved_part
+from clusterd.state.findings import Finding, findings_change
 from clusterd.state.formats import FORMAT
 from clusterd.state.reply import Accepted
 from clusterd.state.secrets import DELETIONS_KEPT
@@ -65,6 +73,18 @@ AVAILABLE = BALANCED.replace("shop-1", "shop-2").replace(
     operations: {monitor: {interval: 10s}, stop: {on-fail: ignore}}
   beacon: {agent: clusterd:Dummy, meta: {on-doubt: start}}
 groups:""",
+)
+NOTIFYING = REPLICATED.replace(
+    "sql, promotable: true", "sql, promotable: true, notify: true"
+).replace("groups:", "  stuck: {agent: clusterd:Dummy, meta: {release: stop}}\ngroups:")
+SINGLE_WRITER = BALANCED.replace("shop-1", "shop-2") + (
+    """\
+      sql:
+        port: 3306
+        protocol: tcp
+        algorithm: single
+        members: [192.0.2.31:3306, 192.0.2.32:3306]
+"""
 )
 PASSPHRASE = "sample"  # noqa: S105  # Of the recorded backup file.
 
@@ -119,6 +139,7 @@ def _operator_commands(wall):
             excludes_format_2=True,
             excludes_format_3=True,
             excludes_format_4=True,
+            excludes_format_5=True,
         ),
         commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
         commands.SetUser(user=user),
@@ -344,6 +365,71 @@ def _record_replication(cluster):
         assert cluster.replicated.status.replication_of("sqls") == record
 
 
+def _owe_notification(cluster):
+    """Owe the post-notification of a demote, which then fails."""
+
+    def status():
+        return cluster.replicated.status
+
+    def intend(operation, **fields):
+        index = cluster.replicated.index
+        cluster.commit(
+            commands.Intend(operations=(operation,), planned_at=index, **fields)
+        )
+
+    _configure(cluster, NOTIFYING)
+    primary = status().promotion_of("sqls").node
+    (monitor,) = status().of(primary, "sql").recurring.values()
+    demote = dataclasses.replace(
+        monitor, operation_id="demote", operation="demote", interval=0.0, expected=0
+    )
+    about = {"type": "post", "operation": "demote", "demote_uname": primary}
+    notify = dataclasses.replace(
+        demote,
+        operation_id="",
+        operation="notify",
+        meta={**demote.meta, **{f"notify_{k}": v for k, v in about.items()}},
+    )
+    cluster.finish(monitor, ExitCode.PROMOTED_FAILED)
+    intend(demote, notifications=(OwedNotification(operation=notify),))
+    cluster.finish(demote, ExitCode.SUCCESS)
+    assert status().notifications
+    assert status().of(primary, "sql").demoted_for
+    notify = dataclasses.replace(notify, operation_id="notify")
+    intend(notify)
+    cluster.finish(notify, ExitCode.GENERIC_ERROR)
+    assert not status().notifications
+    assert status().of(primary, "sql").failed_notifications
+    cluster.settle()
+
+
+def _override_failed_stop(cluster):
+    """Fail a stop of class `stop`, clean it up, and override it when it fails again."""
+    node = next(node for node, name in sorted(cluster.running) if name == "stuck")
+    cluster.failing.add((node, "stuck", "stop"))
+    for waives_stops in (False, True):
+        cluster.commit(commands.Restart(resource="stuck", wall=cluster.wall))
+        cluster.settle()
+        cleanup = commands.CleanUp(resource="stuck", node=node, wall=cluster.wall)
+        cluster.commit(dataclasses.replace(cleanup, waives_stops=waives_stops))
+    assert cluster.replicated.status.of(node, "stuck").is_stop_waived
+    cluster.failing.clear()
+    cluster.running.remove((node, "stuck"))
+    cluster.settle()
+
+
+def _switch_writer(cluster):
+    """Drain the writer of a `single` pool, until a proxy reports that as overdue."""
+    _configure(cluster, SINGLE_WRITER)
+    cluster.commit(commands.SetDrain(balancer="web", target="192.0.2.31:3306"))
+    known = cluster.replicated.balancers["web"]
+    (since,) = known.switchovers.values()
+    report = dataclasses.replace(known.reports["n1"], overdue=since)
+    cluster.commit(commands.ReportProxy(balancer="web", node="n1", report=report))
+    assert not cluster.replicated.balancers["web"].switchovers
+    _configure(cluster, BALANCED.replace("shop-1", "shop-2"))
+
+
 def _format_5_commands(cluster):
     """Yield the other commands of format 5."""
     wall, session = cluster.wall, cluster.replicated.member("n1").session
@@ -352,6 +438,10 @@ def _format_5_commands(cluster):
         yield commands.ReportStops(node="n1", session=session, is_overdue=is_overdue)
     yield commands.ReportReset(node="n1", resources=("worker",), wall=wall)
     yield commands.ReportRepair(node="n1", instance="vip", cause="removed", wall=wall)
+    finding = Finding("host-address", "vip", "the address is up outside the cluster")
+    for found in ([finding], []):
+        change = findings_change(cluster.replicated, "n2", "traces", found)
+        yield commands.SetAttributes(changes=(change,), wall=wall)
 
 
 def _format_4_commands(cluster):
@@ -482,6 +572,9 @@ def record_history():
         assert isinstance(cluster.commit(command), Accepted), command
     _rejoin_former_primary(cluster)
     _record_replication(cluster)
+    _owe_notification(cluster)
+    _override_failed_stop(cluster)
+    _switch_writer(cluster)
     _observe_processes(cluster)
     _reboot_by_fencing(cluster)
     for command in chain(_format_4_commands(cluster), _format_5_commands(cluster)):

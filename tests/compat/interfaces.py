@@ -99,6 +99,7 @@ PROGRAMS = ("clusterd", "clusterd.guard", "clusterd.runner")
 SDK_MODULES = (
     *("agent", "parameter", "faults", "program", "service", "http_check", "daemon"),
     *("board", "strikes", "call", "attempt", "testing.subject", "testing.cluster"),
+    "replication",
 )
 
 

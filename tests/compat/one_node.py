@@ -26,6 +26,11 @@ mount -t tmpfs run /run
 "$@" &
 wait $!
 """
+_ASK = """
+import json, sys
+from clusterd.client import Cluster
+print(json.dumps(Cluster(timeout=60).ask(sys.argv[1], json.loads(sys.argv[2]))))
+"""
 
 
 @dataclass(frozen=True)
@@ -50,6 +55,17 @@ class Node:
         )
         assert done.returncode == 0, (program, words, done.stderr or done.stdout)
         return done.stdout
+
+    def run_host_program(self, *words):
+        """Run one of this machine's programs on the node; return the ended process."""
+        enter = ("nsenter", f"--target={self.pid}", "--net", "--mount")
+        return subprocess.run(
+            [*enter, *words], capture_output=True, text=True, check=False
+        )
+
+    def ask(self, method, **arguments):
+        """Call a method of the API with the installation's client library."""
+        return json.loads(self.run("python", "-c", _ASK, method, json.dumps(arguments)))
 
     def ctl(self, line, stdin=""):
         return self.run("clusterctl", "--timeout=60s", *shlex.split(line), stdin=stdin)

@@ -21,9 +21,12 @@ from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.host.footprints import Footprint, Footprints
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
+from clusterd.host.self_reset import reset_host, set_reset_permit
+from clusterd.host.stop_records import StopRecord, StopRecords
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.transition_store import TransitionStore
 from clusterd.membership.heartbeat import Renew
+from clusterd.model.guard_rule import ResetRule, ResetWaiver, StopStep
 from clusterd.model.transition import Transition
 from clusterd.net.datagrams import sign
 from clusterd.netlink.addresses import Address
@@ -65,15 +68,19 @@ def example(hint, turn=0, within=()):
 
 def _generic_example(hint, turn, within):
     origin = typing.get_origin(hint)
-    parts = [each for each in typing.get_args(hint) if each is not type(None)]
+    parts = _arguments(hint)
     if origin in (typing.Union, types.UnionType):
         return example(parts[turn % len(parts)], turn, within)
     if origin is Mapping:
         return {example(parts[0], turn, within): example(parts[1], turn, within)}
     if parts[-1] is Ellipsis:  # One element for each member of a union.
         is_union = typing.get_origin(parts[0]) in (typing.Union, types.UnionType)
-        parts = typing.get_args(parts[0]) if is_union else parts[:1]
+        parts = _arguments(parts[0]) if is_union else parts[:1]
     return origin(example(each, turn, within) for each in parts)
+
+
+def _arguments(hint):
+    return [each for each in typing.get_args(hint) if each is not type(None)]
 
 
 def sample_datagram():
@@ -165,7 +172,17 @@ def _guard_samples(folder, scratch):
     hold = guard_protocol.Hold(resource="vip", address=address, session=3)
     exclusive = {"vip": "kernel", "db": "process", "data": "fence"}
     lease = guard_protocol.Lease(
-        until=812.5, session=3, exclusive=exclusive, sent=811.0, asked=810.0
+        until=812.5,
+        session=3,
+        exclusive=exclusive | {"share": "stop"},
+        sent=811.0,
+        asked=810.0,
+        stops={
+            "db": StopStep(level=1, stop_timeout=30.0, demote_timeout=9.0, within=59.0),
+            "share": StopStep(reset=ResetRule.UNLESS_STOPPED),
+        },
+        freeze_until=822.5,
+        waiver=ResetWaiver.TEMPORARY,
     )
     with closing(StateFile(scratch / "state.sock")) as file:
         expected = {"192.0.2.10": "other"}
@@ -191,6 +208,15 @@ def _guard_samples(folder, scratch):
         yield {"message": message, "parsed": dataclasses.asdict(parsed)}
 
 
+def _write_reset_reason(folder, scratch):
+    """Save the reason of a self-reset, with a restart that does nothing."""
+    reason = scratch / "reason"
+    set_reset_permit(scratch / "guard.sock", reason)
+    reset_host(scratch / "guard.sock", ["share"], lambda: None, timeout=60.0)
+    saved = json.loads(reason.read_bytes())
+    _write(folder / "reset-reason.json", {**saved, "wall": 1.5e9, "boot": "BOOT-ID"})
+
+
 def _write(file, data):
     """Write JSON with one line for each entry of the two outer levels."""
 
@@ -214,6 +240,9 @@ def main(folder, scratch):
     _write_backup(folder, log)
     _write_log(folder, log)
     Footprints(folder).write("footprint", example(Footprint))
+    StopRecords(folder).write(
+        dataclasses.replace(example(StopRecord), instance="stop-record")
+    )
     (folder / "heartbeat.datagram").write_bytes(sample_datagram())
     save_identity(
         folder / "node.json", dataclasses.replace(example(NodeIdentity), timing="fast")
@@ -237,6 +266,7 @@ def main(folder, scratch):
         "python": {each: " ".join(interfaces.parameters(each)) for each in public},
     }.items():
         _write(folder / f"{name}.json", data)
+    _write_reset_reason(folder, scratch)
 
 
 if __name__ == "__main__":

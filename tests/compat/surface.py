@@ -27,7 +27,8 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.documents_schema import documents_schema_text
 from clusterd.cli.main import clusterctl
 from clusterd.config.json_schema import json_schema_text
-from tests.compat.one_node import AGENTS, PROGRAMS, current
+from scripts.lab.waiting import wait_until
+from tests.compat.one_node import AGENTS, PROGRAMS, TIMEOUT, current
 
 DOCUMENTED = {
     "client": "AnswerFault AsyncCluster Cluster",
@@ -40,6 +41,7 @@ DOCUMENTED = {
     "ocf.http_check": "Trust fetch parse_url",
     "ocf.parameter": "Choice Flag Integer Seconds Text",
     "ocf.program": "run",
+    "ocf.replication": "Record Step read_record steps_to store_record",
     "ocf.service": "Service",
     "ocf.strikes": "Strikes",
 }
@@ -47,10 +49,19 @@ OTHER_COMMANDS = (
     *("clusterd", "clusterd-web"),
     *("clusterd install", "clusterd uninstall", "clusterd try"),
 )
+ALERT_RECEIVER = """\
+#!/bin/sh
+variables=$(env | grep -o '^CRM_alert_[a-z_]*' | xargs)
+printf '[%s, "%s"]\\n' "$(cat)" "$variables" >>"$0.log"
+"""
+ALERT_EVENTS = {"history": "configured failed failover", "problems": "problem resolved"}
+"""By `Alert` resource. One without `problem` never merges its alerts."""
+OPTIONAL_ALERT_KEYS = {"count", "more", "hosts", "planned", "requested"}
+"""Whether an alert has these depends on timing."""
 
 
 def surface():
-    """Return all that is offered now. The metrics need root."""
+    """Return all that is offered now. The metrics and the alerts need root."""
     found = {}
     for part in (
         _commands("clusterctl", clusterctl),
@@ -58,7 +69,7 @@ def surface():
         _python_names(),
         _schemas(),
         _agents(),
-        _metrics(),
+        _real_node(),
         _api(),
         _routes(),
         _entry_points(),
@@ -184,7 +195,7 @@ def _keys(path, schema, root, within=()):
 
 
 def _agents():
-    """Yield the shipped agents with their parameters and actions."""
+    """Yield the shipped agents with their parameters, defaults and actions."""
     for agent in AGENTS.iterdir():
         if agent.is_file() and os.access(agent, os.X_OK):
             metadata = subprocess.check_output([sys.executable, agent, "meta-data"])
@@ -194,18 +205,69 @@ def _agents():
             has += [f"action {each.get('name')}" for each in tree.iter("action")]
             needs = [each["name"] for each in parameters if each.get("required") == "1"]
             yield f"agent {agent.name}", has, needs
+            defaults = [
+                f"{each.get('name')}={word}"  # A default that is a list may grow.
+                for each in tree.iter("parameter")
+                for word in each.find("content").get("default", "").split()
+            ]
+            yield f"defaults of {agent.name}", defaults, ()
 
 
-def _metrics():
-    """Yield the metrics of a real node, with their type and the labels it shows."""
+def _real_node():
     with tempfile.TemporaryDirectory() as home, current(Path(home)) as node:
         node.init()
-        node.ctl("resource create trial clusterd:Dummy --yes")
-        node.ctl("maintenance on --resource trial --yes")
-        text = node.ctl("metrics")
+        yield from _metrics(node)
+        yield from _alerts(node)
+
+
+def _metrics(node):
+    """Yield the node's metrics, with their type and the labels that it shows."""
+    node.ctl("resource create idle clusterd:Dummy --yes")
+    node.ctl("maintenance on --resource idle --yes")
+    text = node.ctl("metrics")
     for name, kind in re.findall(r"(?m)^# TYPE (clusterd_\w+) (\w+)", text):
         series = "".join(re.findall(rf"(?m)^{name}{{.*}}", text))
         yield f"metric {name}", [kind, *re.findall(r'(\w+=)"', series)], ()
+
+
+def _alerts(node):
+    """Let a resource fail; yield the JSON keys and the variables of each alert."""
+    receiver, log, state = (
+        node.home / e for e in ("receiver", "receiver.log", "trial")
+    )
+    receiver.write_text(ALERT_RECEIVER)
+    receiver.chmod(0o755)
+    log.touch()
+
+    def received():
+        alerts = map(json.loads, log.read_text().split("\n")[:-1])
+        return [
+            (alert, variables)
+            for alert, variables in alerts
+            if alert["kind"] == "configured" or alert["resource"] == "trial"
+        ]
+
+    def await_alerts(*kinds):
+        wait_until(
+            f"the alerts {kinds}",
+            lambda: {alert["kind"] for alert, _ in received()} >= {*kinds},
+            timeout=TIMEOUT,
+            logs=[log],
+        )
+
+    for name, events in ALERT_EVENTS.items():
+        params = f"command={receiver} 'events={events}'"
+        node.ctl(f"resource create {name} clusterd:Alert {params} --yes --wait=2min")
+    node.ctl(f"resource create trial clusterd:Dummy state={state} --yes --wait=2min")
+    state.unlink()
+    await_alerts("configured", "failed", "failover", "problem")
+    node.ctl("cleanup trial --yes")
+    await_alerts("resolved")
+    for alert, variables in received():
+        name = f"alert {alert['kind']}"
+        yield name, [*alert.keys() - OPTIONAL_ALERT_KEYS, *variables.split()], ()
+        if "problem" in alert:
+            yield f"{name}.problem", alert["problem"].keys() - OPTIONAL_ALERT_KEYS, ()
 
 
 def _api():

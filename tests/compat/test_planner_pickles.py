@@ -32,6 +32,7 @@ from clusterd.planner.first_release import FIRST_RELEASE_LAYOUT
 from tests.compat import interfaces, schema
 from tests.compat.release import (
     FIRST,
+    RELEASES,
     ROOT,
     each_of_each_release,
     each_release,
@@ -109,9 +110,7 @@ def test_released_request_loads_with_defaults_for_new_fields(release):
     assert {each.declared_release for each in primitives} == {""}
 
 
-@pytest.mark.long_except(
-    "0.1.0-failover", "0.2.0-failover", "0.3.0-failover", "0.4.0-failover"
-)
+@pytest.mark.long_except(*(f"{each.version}-failover" for each in RELEASES))
 @each_of_each_release(
     "name", lambda e: {name: name for name in e.fixture("planner-plans")}
 )

@@ -94,6 +94,25 @@ load-balancers:
   max-connections: 1234
 """,
     },
+    5: {
+        "trust-vm-watchdog: true": ", self-reset: false",
+        "\nresources:\n": """\
+  address: {agent: clusterd:VIP, params: {ip: 192.0.2.11/24}}
+  recorded: {agent: clusterd:Stateful}
+  stubborn:
+    agent: clusterd:Dummy
+    params: {state: /run/stubborn, fail_stop: "1"}
+    operations: {stop: {on-fail: block}}
+  mail:
+    agent: clusterd:Alert
+    params:
+      mail_to: ops@example.org
+      mail_from: one@example.org
+      smtp_server: "127.0.0.1:2525"
+    meta: {target-role: stopped}
+""",
+        "\nclones:\n": "  recorded-clone: {resource: recorded, promotable: true}\n",
+    },
 }
 """For each log format, what it adds to the configuration, and after which text."""
 BEFORE_THE_SNAPSHOT = (
@@ -137,6 +156,13 @@ for kind in ("loadbalancer", "listener"):
     for each in ask("lbaas-list", {"kind": kind})["items"]:
         print(json.dumps([each.get(field) for field in fields]))
 """
+REPLICATION_RECORD = {
+    "primary": "n1",
+    "synchronous": ["n2", "n3"],
+    "copies": 2,
+    "required": 0,
+    "data": "a 1",
+}
 QUERIES = (
     *("config log", "config show", "config show --version 1", "config export"),
     *("ticket list", "user list"),
@@ -179,13 +205,45 @@ def write(node, log_format):
         node.ctl("resource delete brief --yes --wait=2min")
         node.ctl("secret set dropped", stdin="gone")
         node.ctl("secret delete dropped")
+    if log_format >= 5:
+        write_format_5(node)
     node.ctl("wait --wait 2min")
+
+
+def write_format_5(node):
+    """Store a repair and its alert, an overridden stop, and a replication record."""
+    (node.home / "alerts").touch()
+    receiver = f"""command=sh -c 'echo \\"$(cat)\\" >> {node.home}/alerts'"""
+    pager = f'pager clusterd:Alert "{receiver}" events=repaired'
+    node.ctl(f"resource create {pager} --yes --wait=2min")
+    node.run_host_program("ip", "address", "del", "192.0.2.11/24", "dev", "eth0")
+    wait_until("the alert of the repair", lambda: alerted(node), timeout=TIMEOUT)
+
+    node.ctl("resource stop stubborn --yes")
+    wait_until(
+        "the failed stop",
+        lambda: "stubborn" in str(node.json("status")["problems"]),
+        timeout=TIMEOUT,
+    )
+    node.run_host_program("rm", "/run/stubborn")
+    node.ctl("cleanup stubborn --node n1 --override failed-stop --yes --wait=2min")
+
+    record = {"resource": "recorded-clone", "revision": 0, **REPLICATION_RECORD}
+    node.ask("replication-set", **record)
+
+
+def alerted(node):
+    """Return the log index of each alert that the receiver has got."""
+    lines = (node.home / "alerts").read_text().split("\n")[:-1]
+    return [json.loads(each)["index"] for each in lines]
 
 
 def read(node, log_format):
     """Return what an operator expects to find again."""
     if log_format >= 4:
         node.await_started("hook")  # It waits for the result of the check.
+    if log_format >= 5:
+        node.await_started("pager")
     found = {line: node.json(line) for line in QUERIES}
     status, attributes = node.json("status"), node.json("node attr list")["items"]
     found["holds"] = status["holds"]
@@ -202,6 +260,10 @@ def read(node, log_format):
         found["secret"] = (node.home / "secrets/rotated").read_text()
     if log_format >= 4:
         found["secret list"] = node.json("secret list")
+    if log_format >= 5:
+        record = node.ask("replication", resource="recorded-clone")
+        found["record"] = {k: record[k] for k in ("revision", *REPLICATION_RECORD)}
+        found["alerts"] = alerted(node)  # Without its position, it would repeat them.
     return found
 
 

@@ -1,12 +1,15 @@
 """Files that a release wrote can be read and mean the same."""
 
 import json
+from dataclasses import asdict
 
 import pytest
 
 from clusterd.cli.backup_file import decrypt_backup
 from clusterd.daemon.identity import load_identity, save_identity
 from clusterd.host.footprints import Footprints
+from clusterd.host.self_reset import read_reset_reason
+from clusterd.host.stop_records import StopRecords
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.cluster import ClusterState
 from clusterd.state.command import ConfirmRestore, Restore
@@ -33,7 +36,7 @@ def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
     proposals = [wire.command_from_bytes(each) for each in stored]
 
     kinds = {type(each.command) for each in proposals}
-    assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52}[release.format]
+    assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52, 5: 57}[release.format]
     assert [wire.command_to_bytes(each) for each in proposals] == stored
     assert [line for each in stored for line in entry_violations(release, each)] == []
 
@@ -72,6 +75,23 @@ def test_footprint_keeps_its_fields(release, tmp_path):
 
     files = (each / "footprint" for each in (release.fixtures, tmp_path))
     assert differences(*(json.loads(each.read_bytes()) for each in files)) == []
+
+
+@pytest.mark.parametrize("release", RELEASES[4:], ids=lambda e: e.version)
+def test_stop_record_keeps_its_fields(release, tmp_path):
+    record = StopRecords(release.fixtures).read("stop-record")
+
+    StopRecords(tmp_path).write(record)
+
+    files = (each / "stop-record" for each in (release.fixtures, tmp_path))
+    assert differences(*(json.loads(each.read_bytes()) for each in files)) == []
+
+
+@pytest.mark.parametrize("release", RELEASES[4:], ids=lambda e: e.version)
+def test_reason_of_a_self_reset_is_read(release):
+    reason = read_reset_reason(release.fixtures / "reset-reason.json")
+
+    assert differences(release.fixture("reset-reason"), asdict(reason)) == []
 
 
 @pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)

@@ -1,11 +1,11 @@
-"""Released commands, flags, keys, routes, metrics and Python names remain."""
+"""Released commands, flags, keys, routes, metrics, alerts and Python names remain."""
 
 import pytest
 
 from tests.compat.release import each_release
 from tests.compat.surface import incompatibilities, surface
 
-# The metrics come from a daemon in its own namespaces.
+# The metrics and alerts come from a daemon in its own namespaces.
 pytestmark = [pytest.mark.lab, pytest.mark.light]
 
 

@@ -316,6 +316,7 @@ def test_takeover_records_the_coordinator(log: Log) -> None:
         (3, "0.2.0", "0.3.0"),
         (4, "0.3.0", "0.4.0"),
         (5, "0.4.0", "0.5.0"),
+        (6, "0.5.0", "0.6.0"),
     ],
 )
 def test_version_that_cannot_read_the_log_may_not_join(number, old, new):

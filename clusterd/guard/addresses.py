@@ -318,6 +318,8 @@ class LeasedAddresses:
 
         Otherwise the next renewal would bring back an address that an operator, an
         agent or its own lifetime took away. None: notifications were dropped.
+
+        The remaining addresses are then moved behind any that the host has added.
         """
         if not self._held:
             return ()
@@ -329,7 +331,16 @@ class LeasedAddresses:
             held = self._held.values() if ips else ()
             lost = self._missing([each for each in held if each.address.ip in ips])
         self._forget_holds(lost)
+        if self._host:
+            self._host.restore_order(self._remaining_lifetime)
         return tuple(each for each in lost if each.address.key not in self._expected)
+
+    def _remaining_lifetime(self, key: str) -> int:
+        """Return the seconds that an address has left; 0 if it is about to change."""
+        remaining = self._expiry.get(key, 0.0) - self._clock()
+        if remaining < 1.0 or key in self._expected:
+            return 0
+        return self._lifetime(remaining)
 
     def _release(self, key: str, nic: str) -> None:
         held = self._held.get(key)

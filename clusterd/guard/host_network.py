@@ -13,11 +13,12 @@ are saved in a file beside its socket.
 import errno
 import json
 import socket
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
+from clusterd.guard.address_order import AddressOrder
 from clusterd.guard.routes import (
     IFINFOMSG,
     RTM_DELROUTE,
@@ -42,7 +43,13 @@ from clusterd.netlink.addresses import (
     subnet,
 )
 from clusterd.netlink.messages import Message, NetlinkSocket
-from clusterd.netlink.route import RTM_DELADDR
+from clusterd.netlink.route import (
+    MARK,
+    RTM_DELADDR,
+    RTM_NEWADDR,
+    decode_address,
+    format_ip,
+)
 
 _RTMGRP_LINK, _RTM_NEWLINK, _RTM_DELLINK, _IFF_UP = 0x1, 16, 17, 0x1
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
@@ -69,6 +76,7 @@ class HostNetwork:
         groups = RTMGRP_ADDRESSES | RTMGRP_ROUTES | _RTMGRP_LINK
         self._events = NetlinkSocket(socket.NETLINK_ROUTE, groups=groups)
         self._addresses = AddressManager()
+        self._order = AddressOrder(self._addresses)
         self._routes = RouteTable()
         self._reserved = ReservedAddresses(guard_socket)
         self._path = guard_socket.with_name(f"{guard_socket.name}.network")
@@ -92,6 +100,13 @@ class HostNetwork:
         self._read_events()
         removals, self._removals = self._removals, []
         return removals
+
+    def restore_order(self, lifetime: Callable[[str], int]) -> None:
+        """Move managed addresses behind those that the host has added since.
+
+        `lifetime` returns the seconds to add an address with; 0 postpones its move.
+        """
+        self._order.restore(self._managed, lifetime)
 
     def is_reserved(self, ip: str) -> bool:
         """Return whether a member uses this address for cluster traffic."""
@@ -151,6 +166,7 @@ class HostNetwork:
 
     def suspend(self, keys: Collection[str]) -> None:
         """Stop repairing routes for these addresses; remember the displaced copies."""
+        self._read_events()  # While they do not count as the host's new addresses.
         for key in keys:
             if key in self._managed and not self._managed[key].copies:
                 del self._managed[key]
@@ -224,7 +240,13 @@ class HostNetwork:
             _, _, index, flags, _ = IFINFOMSG.unpack_from(event.body)
             if not flags & _IFF_UP:
                 return self._routes.discard_interface(index)
-        elif event.kind == RTM_DELADDR:
+        elif event.kind == RTM_NEWADDR and event.body[0] == socket.AF_INET:
+            added = decode_address(event.body)
+            ip = format_ip(added.ip)
+            if self._managed and ip not in self._managed and added.mark != MARK:
+                self._order.note(ip)
+        elif event.kind == RTM_DELADDR and event.port != self._addresses.port:
+            # This socket deletes an address only to move it, which keeps its routes.
             ip, index = parse_address(event.body)
             if self._removals is not None:
                 self._removals.append(Removal(ip=ip, port=event.port))
@@ -250,6 +272,10 @@ class HostNetwork:
     def _resynchronize(self, routes: list[Route]) -> None:
         """Repair those of `routes` whose source is gone, and reload the mirror."""
         with suppress(OSError):
+            for each in self._addresses.all():  # It may have returned unnoticed.
+                address = each.address
+                if address.family == socket.AF_INET and self.is_reserved(address.ip):
+                    self._order.note(address.ip)
             sources = {route.source_key: route.source for route in routes}
             locate = self._addresses.locate
             gone = {k for k, ip in sources.items() if not locate(ip, self.nic_of(k))}

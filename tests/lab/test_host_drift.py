@@ -11,6 +11,7 @@ from dataclasses import replace
 
 import pytest
 
+from scripts.lab.rack import NETWORK
 from scripts.lab.storm import schedule
 from scripts.lab.storm.administrator import ACTS, WITH_EVENT, administrator
 from scripts.lab.storm.alerts import ALERT, Alerts
@@ -177,6 +178,27 @@ def test_reapplied_network_settings_restart_nothing(package, tmp_path, manager):
         kinds = [each["kind"] for each in history(pair, began)]
         assert (set(kinds), pair.holders()) == ({"repaired"}, [holder])
         assert pair.status(holder)["health"] == "OK"
+
+
+@pytest.mark.long
+def test_host_address_that_returns_after_the_repair_is_the_source(package, tmp_path):
+    with with_packages(tmp_path, package) as pair:
+        holder, _ = pair.restore()
+        began = wall_now()
+        script = f"""
+            ip -4 address flush dev eth0
+            until ip -o address | grep -q ' {ADDRESS}/'; do sleep 0.02; done
+            ip address add {holder.address}/24 dev eth0
+        """
+
+        holder.run("sh", "-ec", script)
+
+        route = ("ip", "route", "get", f"{NETWORK}.1")
+        pair.wait("the source", lambda: f"src {holder.address} " in holder.run(*route))
+        time.sleep(WITH_EVENT)
+        kinds = [each["kind"] for each in history(pair, began)]
+        assert (kinds, pair.holders()) == (["repaired"], [holder])
+        assert pair.is_served()
 
 
 @pytest.mark.long

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import time
 from contextlib import closing
+from dataclasses import replace
 from signal import SIGKILL
 
 import pytest
@@ -231,6 +232,101 @@ def test_displaced_loopback_address_and_secondary_survive(guard, hosts, end):
     assert not any(map(hosts.has, IPS))
     tables = "for each in ip ip6 arp; do nft list table $each clusterd; done"
     assert "elements" not in sh(tables)
+
+
+def source_to(ip):
+    return sh(f"ip -o route get {ip}").partition(" src ")[2].split()[0]
+
+
+def leased(ip, prefix=24):
+    return Hold(resource=ip, address=Address(ip=ip, prefix=prefix, nic=NIC))
+
+
+@pytest.mark.parametrize("prefix", [24, 32])
+@pytest.mark.parametrize("count", [1, 30])
+def test_returning_host_address_becomes_the_source_again(guard, hosts, prefix, count):
+    held = [leased(f"10.77.0.{100 + each}", prefix) for each in range(count)]
+    first = held[0].address.ip
+    sh("echo 0 >/proc/sys/net/ipv4/conf/all/promote_secondaries; ip -4 a flush eth0")
+    for each in held:
+        guard.leases.hold(each, later())
+    sh(f"""
+    ip address add {SERVER}/{prefix} dev eth0
+    ip route add 10.77.0.0/16 dev eth0
+    ip route add default via 10.77.0.254
+    ip route add 198.51.100.0/24 via 10.77.0.254 src {first}
+    """)
+    assert source_to("192.0.2.1") == first
+
+    assert [guard.poll() for _ in range(3)] == [()] * 3
+
+    assert source_to("192.0.2.1") == SERVER
+    assert source_to("198.51.100.1") == first
+    present = [e for e in guard.addresses.all() if e.address.ip.startswith("10.77.")]
+    places = sorted((e.address.ip, e.address.prefix) for e in present[1:])
+    assert places == [(each.address.ip, prefix) for each in held]
+    assert all(25 < each.valid <= 32 for each in present[1:])
+    assert answers(hosts, first)
+    assert guard.leases.release_all() == ()
+    assert source_to("192.0.2.1") == source_to("198.51.100.1") == SERVER
+
+
+def test_address_of_an_agent_is_moved_only_once_it_is_held(guard):
+    guard.leases.hold(V6, later())
+    guard.leases.expect(Expect(resource="v4", ip=V4.address.ip), later())
+    sh("ip -4 address flush eth0; ip address add 10.77.0.9/24 dev eth0")
+    sh(f"ip address add {SERVER}/24 dev eth0")
+    guard.poll()
+    assert source_to("10.77.0.254") == V4.address.ip
+
+    guard.leases.hold(V4, later())
+    guard.poll()
+
+    assert source_to("10.77.0.254") == SERVER
+
+
+def test_new_guard_moves_an_address_behind_the_cluster_address(guard):
+    ReservedAddresses(guard.socket).write([SERVER])
+    sh("ip -4 address flush eth0")
+    guard.leases.hold(V4, later())
+    sh(f"ip address add {SERVER}/24 dev eth0")
+
+    guard.restart()
+    guard.poll()
+
+    assert source_to("10.77.0.254") == SERVER
+
+
+def test_first_address_of_a_subnet_without_the_host_stays_its_source(guard):
+    first, second = leased("10.88.0.1"), leased("10.88.0.2")
+    sh("ip a add 10.88.0.1/24 dev eth0; ip a add 10.88.0.2/24 dev eth0")
+    guard.poll()
+    for each in (first, second):
+        guard.leases.hold(each, later())
+        guard.poll()
+    sh("ip address add 10.99.0.1/24 dev eth0")
+    guard.leases.suspend([second.resource])
+
+    guard.poll()
+
+    assert source_to("10.88.0.254") == first.address.ip
+
+
+@pytest.mark.parametrize("is_preferred", [True, False])
+def test_returning_ipv6_address_of_the_host_becomes_the_source(guard, is_preferred):
+    """Linux prefers the newest IPv6 address, so nothing has to be moved."""
+    address = replace(V6.address, preferred=is_preferred)
+    sh("ip -6 address flush eth0 scope global")
+    guard.leases.hold(replace(V6, address=address), later())
+
+    sh("ip address add fd77::77/64 dev eth0 nodad")
+    guard.poll()
+    guard.leases.renew(later(60.0))
+
+    assert source_to(CLIENT6) == "fd77::77"
+    guard.leases.release(address.ip)
+    guard.leases.hold(replace(V6, address=address), later())
+    assert source_to(CLIENT6) == (address.ip if is_preferred else "fd77::77")
 
 
 def test_found_ipv6_address_leaves_the_prefix_route_permanent(guard):

@@ -30,6 +30,8 @@ _PROXY_CONFIGURATION = re.compile(
     rb"|(?:http|stream|server|events|upstream +\S+)[ \t]*\{)",
     re.MULTILINE,
 )
+_PRIMITIVE = re.compile(rb"^[ \t]*<?primitive\s", re.MULTILINE)
+"""A continuation line of crm text can begin with a resource named `frontend`."""
 _STAYS = (
     "this configures HAProxy or nginx. It needs no import and stays as it is; see"
     " docs/howto/import-keepalived.md#haproxy-and-nginx"
@@ -66,7 +68,8 @@ def convert_files(
         around = find_surroundings(session, is_offline=is_offline)
         return _convert_keepalived(files, replace(around, master=master))
     for each in others:
-        if b"<" not in each.data[:100] and _PROXY_CONFIGURATION.search(each.data):
+        is_pacemaker = b"<" in each.data[:100] or _PRIMITIVE.search(each.data)
+        if not is_pacemaker and _PROXY_CONFIGURATION.search(each.data):
             raise UnreadableInputError(f"{each.name}: error: {_STAYS}")
     if master:
         raise CommandLineError("--master is only for a keepalived.conf")

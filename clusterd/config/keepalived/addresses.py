@@ -92,7 +92,7 @@ def _address(
     text, slash, length = words[0].partition("/")
     ip = parse_ip(text)
     if ip is None:
-        report.refused(place, f"`{words[0]}` is not the IP address of a host")
+        report.left_behind(place, f"`{words[0]}` is not the IP address of a host")
         return None
     prefix = parse_integer(length, 1, ip.max_prefixlen) or ip.max_prefixlen
     if slash and str(prefix) != length:

@@ -80,6 +80,11 @@ def read_account(statement: Statement | None, report: ImportReport) -> Account |
     return account
 
 
+def has_shell_syntax(command: str) -> bool:
+    """Tell whether the result needs a shell to run this command of a script."""
+    return bool(_SHELL_SYNTAX.search(re.sub(r"""'[^']*'|"[^"]*\"""", "x", command)))
+
+
 def read_script(
     statement: Statement, account: Account, report: ImportReport
 ) -> Command | None:
@@ -100,7 +105,7 @@ def read_script(
     if not any(words):
         report.left_behind(statement.place, f"`{statement.keyword}` has no command")
         return None
-    if _SHELL_SYNTAX.search(re.sub(r"""'[^']*'|"[^"]*\"""", "x", text)):
+    if has_shell_syntax(text):
         shell = "bash" if _BASH_SYNTAX.search(text) else "sh"
         report.review(
             statement.place,

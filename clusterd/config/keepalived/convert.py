@@ -45,7 +45,7 @@ def import_keepalived(
         reasons = "".join(
             f"\n{e.render('')}"
             for e in summarize(report.notes())
-            if e.is_loss or e.disposition is Disposition.REFUSED
+            if e.line and e.disposition is not Disposition.CHANGED
         )
         text = f"there is no address, script or TCP virtual server to import{reasons}"
         raise KeepalivedError(Place(files[0].name, 0), text)

@@ -141,10 +141,11 @@ class HostReader:
                 )
             raise KeepalivedError(Place(self._clues[0].file.name, 0), text)
         for each in () if master else units:
-            self._report.refused(
+            self._report.review(
                 each.place,
                 f"`{each.name}` has no address that shows which host is the master, so"
-                " the takeover could demote it; import again with `--master NODE`",
+                " a takeover could demote it; if keepalived is in service, import again"
+                " with `--master NODE`",
             )
 
     def _gather_clues(self, file: HostFile) -> _Clues:

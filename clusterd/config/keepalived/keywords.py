@@ -34,8 +34,8 @@ HARMLESS = frozenset(
     {_NO_EFFECT, _UNUSED, _NAMES, _LINKBEAT, _VRRP, _ARP, PROCESS_SETTING}
 )
 """The reasons for statements that nobody will miss."""
-ESSENTIAL = frozenset({_STATIC, _NAMESPACE})
-"""The reasons for statements without which an address or a route is lost."""
+ESSENTIAL = frozenset({_NAMESPACE})
+"""The reasons for statements without which the result manages the wrong addresses."""
 
 _TRACKING = _converted("track_interface track_script track_file track_process") | {
     "track_bfd": _BFD

@@ -151,10 +151,10 @@ class Preprocessor:
         elif matches:
             self._report.omitted(place, f"`include {pattern}`: no further file matches")
         else:
-            self._report.refused(
+            self._report.review(
                 place,
-                f"`include {pattern}`: no readable file matches; copy the files here,"
-                " or remove this line if there are none",
+                f"`include {pattern}`: no readable file matches; if the host has any,"
+                " the result is incomplete, so copy them here and import again",
             )
         return [line for name, data in found for line in self.read(name, data, files)]
 

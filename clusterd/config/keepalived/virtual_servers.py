@@ -53,7 +53,7 @@ class VirtualServers:
                 self._balancer(ip, block.place)["listeners"][f"tcp-{port}"] = listener
                 added.append(endpoint_text(ip, port))
             else:
-                self._refuse(block, "it has no real server")
+                self._leave(block, "it has no real server")
         if not added:
             return
         text = (
@@ -83,7 +83,7 @@ class VirtualServers:
         entry: Entry = {"address": resource or ip}
         if resource is None:
             entry["meta"] = {"target-role": "stopped"}
-            self._report.refused(
+            self._report.review(
                 place,
                 f"no instance has {ip}, so the load balancer `{name}` is stopped. If"
                 " the cluster should hold that address, remove it from the hosts and"
@@ -103,7 +103,7 @@ class VirtualServers:
         if first.outline() == block.outline():
             self._report.carried(block.place, f"the same virtual server as in {where}")
         else:
-            self._refuse(block, f"all nodes use the different one in {where}")
+            self._leave(block, f"all nodes use the different one in {where}")
         return False
 
     def _endpoints(self, block: Statement, root: Statement) -> list[tuple[str, int]]:
@@ -117,7 +117,7 @@ class VirtualServers:
         for each in groups:
             each.dismiss()
         if not entries:
-            self._refuse(block, "that group is not defined, or is empty")
+            self._leave(block, "that group is not defined, or is empty")
         return list(
             dict.fromkeys(
                 found for e in entries for found in self._read_entry(e, e.words)
@@ -143,9 +143,16 @@ class VirtualServers:
             )
 
     def _refuse(self, statement: Statement, reason: str) -> None:
-        self._report.refused(
-            statement.place, f"`{' '.join(statement.words[:3])}`: {reason}"
-        )
+        """Report a service that keepalived provides and the result lacks."""
+        self._report.refused(statement.place, f"{_label(statement)}: {reason}")
+
+    def _leave(self, statement: Statement, reason: str) -> None:
+        """Report a virtual server without which the result may still be complete."""
+        self._report.left_behind(statement.place, f"{_label(statement)}: {reason}")
+
+
+def _label(statement: Statement) -> str:
+    return f"`{' '.join(statement.words[:3])}`"
 
 
 def _expand_range(text: str) -> list[str]:

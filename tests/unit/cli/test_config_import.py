@@ -141,10 +141,8 @@ def test_file_of_no_known_format_names_the_formats(file: Path) -> None:
     "lost",
     [
         "virtual_server 203.0.113.10 53 {\nprotocol UDP\n}",
-        "virtual_server 203.0.113.99 80 {\nreal_server 10.0.0.1 80\n}",
-        "include missing/*.conf",
-        "static_ipaddress {\n203.0.113.7\n}",
-        instance(name="other", address="vip.example.org"),
+        "virtual_server fwmark 1 {\nreal_server 10.0.0.1 80\n}",
+        "net_namespace blue",
     ],
 )
 def test_lost_service_is_refused_last_and_without_the_apply_command(tmp_path, lost):
@@ -155,6 +153,41 @@ def test_lost_service_is_refused_last_and_without_the_apply_command(tmp_path, lo
     assert found.return_value == Exit.USAGE
     assert ": refused: " in found.stderr.splitlines()[-2]
     assert "config apply" not in found.stderr
+
+
+@pytest.mark.parametrize(
+    ("text", "reported"),
+    [
+        ("virtual_server 203.0.113.99 80 {\nreal_server 10.0.0.1 80\n}", "is stopped"),
+        ("virtual_server 203.0.113.10 80 {\n}", "it has no real server"),
+        ("virtual_server group none {\n}", "group is not defined"),
+        ("include conf.d/*.conf", "review: `include conf.d/*.conf`"),
+        ("static_ipaddress {\n203.0.113.7\n}", "network configuration of the host"),
+        (instance(name="other", address="vip.example.org"), "not the IP address"),
+        (instance("notify /bin/true", name="cloud", address=""), "--master NODE"),
+    ],
+)
+def test_result_that_may_be_complete_is_reported_but_accepted(tmp_path, text, reported):
+    (tmp_path / "conf.d").mkdir()
+    (file := tmp_path / "keepalived.conf").write_text(f"{text}\n{instance()}")
+
+    found = run(file, "--offline")
+
+    assert found.return_value == Exit.DONE
+    assert reported in found.stderr
+    assert "config apply" in found.stderr
+
+
+def test_crm_text_with_a_resource_named_backend_is_no_proxy_configuration(tmp_path):
+    (file := tmp_path / "site.crm").write_text(
+        "primitive backend ocf:heartbeat:Dummy\nprimitive web ocf:heartbeat:Dummy\n"
+        "group site \\\n  backend web\n"
+    )
+
+    found = run(file)
+
+    assert "stays as it is" not in found.stderr
+    assert "backend" in found.stdout or "crmsh" in found.stderr  # If it is missing.
 
 
 def test_report_merges_equal_notes_and_omits_harmless_statements(tmp_path):

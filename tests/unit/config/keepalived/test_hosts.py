@@ -72,7 +72,7 @@ def test_weight_that_never_moves_the_address_is_reported(lines, why):
 
 
 def test_instance_without_an_address_needs_the_name_of_its_master():
-    assert "refused: `cloud` has no address" in imported(WITHOUT_ADDRESS % 100).report
+    assert "review: `cloud` has no address" in imported(WITHOUT_ADDRESS % 100).report
 
 
 @pytest.mark.parametrize("priorities", [[100], [90, 100]])
@@ -81,7 +81,7 @@ def test_named_master_is_the_first_choice(priorities):
 
     others = [e["score"] for e in found.yaml["constraints"]["location"][1:]]
     assert scores(found)["n1"] > max(others)
-    assert "refused" not in found.report
+    assert "has no address" not in found.report
 
 
 @pytest.mark.parametrize(

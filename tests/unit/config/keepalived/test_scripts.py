@@ -31,6 +31,11 @@ def refusals(text, scripts):
         "docker stop keepalived",
         "systemctl stop $UNIT",
         'kill "${pid}"',
+        'kill "$(pidof keepalived)"',
+        'su root -c "service keepalived stop"',
+        'os.system("systemctl stop keepalived")',
+        "systemctl restart keepalived; exit 1",
+        "systemctl stop keepalived; fi; exit 1",
     ],
 )
 def test_check_that_stops_keepalived_is_refused_with_its_line(line):
@@ -70,6 +75,8 @@ def test_script_that_only_mentions_keepalived_is_accepted(line):
         "pidof keepalived && systemctl start nginx",
         "systemctl is-active --quiet keepalived",
         "/etc/init.d/keepalived status",
+        "pidof keepalived || exit 1\npidof nginx",
+        "if ! pidof keepalived; then\n  exit 1\nfi",
     ],
 )
 def test_check_that_needs_keepalived_to_run_is_refused(line):
@@ -128,6 +135,50 @@ def test_script_that_the_kernel_cannot_execute_is_refused(start):
     (refusal,) = refusals(WEIGHTED, {PATH: f"{start}true\n"})
 
     assert "valid `#!` line" in refusal
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        'log "keepalived is master, start the proxy"; systemctl start haproxy',
+        "mail -s 'keepalived: restart of the proxy' root",
+        'logging.info("keepalived asks to stop nginx")',
+        'pidof nginx || die "see the keepalived status page"',
+        "pidof nginx || { systemctl stop keepalived; exit 1; }",
+        "if ! pidof nginx; then\n  pkill keepalived\n  exit 1\nfi",
+        "pidof keepalived >>/tmp/log\npidof nginx",
+        "pidof keepalived || true",
+    ],
+)
+def test_check_that_may_work_without_keepalived_is_to_review(code):
+    found = imported(WEIGHTED, includes={PATH: f"#!/bin/sh\n{code}\n"})
+
+    (note,) = [each for each in found.notes if f"{PATH}:" in each.text]
+    assert note.disposition is Disposition.REVIEW
+
+
+def test_message_about_keepalived_does_not_make_a_weighted_check_required():
+    message, plain = (
+        imported(WEIGHTED, includes={PATH: f"#!/bin/sh\n{each}\n"}).yaml
+        for each in ('log "keepalived may stop"', "true")
+    )
+
+    assert message == plain
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        instance(f'notify "{PATH}"'),
+        script("db", command=f'"{PATH} > /dev/null"') + instance("track_script { db }"),
+    ],
+    ids=["notification", "run by a shell"],
+)
+def test_missing_interpreter_line_that_fails_no_check_is_to_review(text):
+    found = imported(text, includes={PATH: "true\n"})
+
+    (note,) = [each for each in found.notes if "valid `#!` line" in each.text]
+    assert note.disposition is Disposition.REVIEW
 
 
 def test_script_that_cannot_be_read_is_named_unless_nothing_uses_it():

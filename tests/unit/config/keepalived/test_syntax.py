@@ -66,7 +66,7 @@ def test_includes_are_relative_to_their_file_and_named_in_notes():
 
     assert found.params("web")["ip"] == "203.0.113.10/24"
     assert "conf.d/b.inc:3: not imported: `debug`" in found.report
-    assert "keepalived.conf:2: refused: `include gone/*`" in found.report
+    assert "keepalived.conf:2: review: `include gone/*`" in found.report
 
 
 @pytest.mark.parametrize(

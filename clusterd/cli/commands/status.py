@@ -49,7 +49,9 @@ _ABOUT_THE_VIEW = ("quorum", "membership", "freshness")
     help="Print one line and exit with 0-3, as a Nagios plugin.",
 )
 @click.option(
-    "--problems", is_flag=True, help="Show only problems; exit 2 if any is not planned."
+    "--problems",
+    is_flag=True,
+    help="Show only problems and unfinished planned work; exit 2 if there are any.",
 )
 @session_options(*FORMATS)
 def status(
@@ -90,8 +92,9 @@ def status(
         return _watch(session, names, watch_every, layout)
     document = filter_status(session.status(), names)
     _show(session, document, layout)
-    has_problems = any(not each.get("planned") for each in document["problems"])
-    return Exit.NO if problems and has_problems else Exit.DONE
+    # Scripts take 0 as the signal to go on, so a service that is starting gives 2.
+    is_starting = any(each["kind"] == "planned" for each in document.get("waits", ()))
+    return Exit.NO if problems and (document["problems"] or is_starting) else Exit.DONE
 
 
 def _show(session: Session, document: StatusDocument, layout: StatusLayout) -> None:
@@ -160,6 +163,9 @@ def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocum
     ]
     kept = {each["name"] for each in (*_flatten(resources), *nodes)}
     kept |= {each.partition(":")[0] for each in kept}  # The primitives of instances.
+    if waits := document.get("waits"):
+        related = [e for e in waits if "what" not in e or e["what"] in kept]
+        document = {**document, "waits": related}
     return {
         **document,
         "nodes": nodes,

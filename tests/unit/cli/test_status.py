@@ -11,6 +11,7 @@ from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.state.documents import HoldDocument, StatusDocument
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
+from tests.fakes.console import console
 
 
 def _document() -> StatusDocument:
@@ -89,3 +90,19 @@ def test_resource_filter_renders_without_nodes() -> None:
 
     assert "vip" in shown
     assert "NODES" not in shown
+
+
+def test_problems_exits_with_2_until_a_planned_start_has_ended(server, tmp_path):
+    def run(*lines):
+        return console(server.path, tmp_path, *lines)
+
+    server.backend.is_working = False
+    run("resource create app test:App --no-wait")
+
+    starting, other = run("status --problems", "status vip --problems")
+    server.on_loop(server.backend.settle)
+    (started,) = run("status --problems")
+
+    assert "planned work" in starting.stdout
+    assert "PROBLEMS" not in starting.stdout
+    assert (starting.code, other.code, started.code) == (2, 0, 0)

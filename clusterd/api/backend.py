@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
 from clusterd.api.backup_support import BackupSupport
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings
 from clusterd.config.loader import Loaded
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentMetadata, AgentName
@@ -160,7 +161,7 @@ class Backend(Protocol):
         """Compute the transition for a state; only in `RequestContext.isolated`."""
 
     async def load_configuration(
-        self, text: str, file: str, stored: str = ""
+        self, text: str, file: str, accepted: AcceptedFindings = NO_FINDINGS
     ) -> Loaded:
         """Parse and validate a configuration; only in `RequestContext.isolated`."""
 

@@ -81,25 +81,19 @@ def check_fencing(
     file: str,
     traits: Mapping[AgentName, AgentTraits],
     nodes: frozenset[NodeName],
-    stored: Configuration | None = None,
     *,
     is_pair: bool = False,
 ) -> Loaded:
     """Reject a configuration with an invalid fence device or fencing timeouts.
 
-    `nodes` are the current members, which the configuration need not list. An error
-    that the `stored` configuration has too is a warning, so that it blocks no other
-    change.
+    `nodes` are the current members, which the configuration need not list.
     """
     if loaded.configuration is None:
         return loaded
-    errors_of = partial(_fencing_errors, traits=traits, nodes=nodes, is_pair=is_pair)
-    errors = list(errors_of(loaded.configuration))
-    known = set(errors_of(stored)) if errors and stored else set()
+    errors = _fencing_errors(loaded.configuration, traits, nodes, is_pair=is_pair)
     for message, hint in errors:
-        severity = Severity.WARNING if (message, hint) in known else Severity.ERROR
         loaded = add_diagnostics(
-            loaded, text, file, Code.FENCING, [message], hint, severity
+            loaded, text, file, Code.FENCING, [message], hint, was_allowed=True
         )
     return loaded
 

@@ -9,9 +9,11 @@ from clusterd.agents import lsb
 from clusterd.api.backend import Backend
 from clusterd.config.cluster_nodes import UNKNOWN_CLUSTER, ClusterNodes
 from clusterd.config.diagnostic import Code, Severity
+from clusterd.config.findings import AcceptedFindings
 from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
+from clusterd.config.remembered_agents import remembered_metadata
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import Configuration
@@ -24,11 +26,11 @@ AGENTS_PER_CALL = 64
 
 
 async def load_with_agents(
-    backend: Backend, text: str, file: str, stored: str
+    backend: Backend, text: str, file: str, accepted: AcceptedFindings
 ) -> Loaded:
     """Parse a configuration and validate it against the metadata of its agents."""
     nodes = cluster_nodes(backend.state())
-    plain = load(text, file=file, metadata=None, stored=stored, nodes=nodes)
+    plain = load(text, file=file, metadata=None, accepted=accepted, nodes=nodes)
     metadata: dict[str, AgentMetadata] = {}
     unusable: dict[str, str] = {}
     installed: tuple[str, ...] = ()
@@ -43,13 +45,15 @@ async def load_with_agents(
         known = {*metadata, *unusable}
         missing = {each for each in plain.agents if str(each) not in known}
         assumed = remote_unit_metadata(missing, plain.configuration, backend.state())
+    metadata |= assumed
     loaded = load(
         text,
         file=file,
-        metadata={**metadata, **assumed},
+        metadata=metadata,
+        remembered=remembered_metadata(backend.state().configuration, metadata),
         installed=installed,
         unusable=unusable,
-        stored=stored,
+        accepted=accepted,
         nodes=nodes,
     )
     warnings = (
@@ -68,9 +72,11 @@ def cluster_nodes(state: Replicated) -> ClusterNodes:
     return ClusterNodes.of((each.name for each in state.members), state.configuration)
 
 
-def load_without_agents(text: str, file: str, stored: str) -> Loaded:
+def load_without_agents(text: str, file: str, accepted: AcceptedFindings) -> Loaded:
     """Parse a configuration on a node that has no cluster, and so runs no agents."""
-    loaded = load(text, file=file, metadata=None, stored=stored, nodes=UNKNOWN_CLUSTER)
+    loaded = load(
+        text, file=file, metadata=None, accepted=accepted, nodes=UNKNOWN_CLUSTER
+    )
     return _for_this_node(loaded, text, file)
 
 

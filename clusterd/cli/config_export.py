@@ -13,6 +13,7 @@ from clusterd.config.editing.document import (
 )
 from clusterd.config.editing.merging import tree_of
 from clusterd.config.emitter import inline
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.loader import load
 from clusterd.config.writer import write
 
@@ -28,7 +29,9 @@ _LOCATION_KEYWORDS = ("prefers", "avoids", "requires")
 
 def canonical_text(text: str) -> str:
     """Return the configuration in canonical form. Raises EditError."""
-    found = load(text, file="configuration", metadata=None, stored=text).configuration
+    found = load(
+        text, file="configuration", metadata=None, accepted=ALL_FINDINGS
+    ).configuration
     if found is None:
         raise EditError("the configuration has errors; run: clusterctl config validate")
     return write(found)

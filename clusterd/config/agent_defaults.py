@@ -1,11 +1,13 @@
 """Default operation timeouts and intervals, taken from agent metadata."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeAlias
 
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
 from clusterd.model.configuration import OperationDefaults
 from clusterd.model.inheritance import possible_timeouts
+from clusterd.model.names import ResourceName
 from clusterd.model.promotion import is_promotable, unmonitored_roles
 from clusterd.model.resource import (
     OperationSpec,
@@ -36,6 +38,9 @@ CLUSTER_OPERATIONS = (
     "reload-agent",
 )
 """The actions a cluster can schedule. Source: OCF resource agent API 1.1."""
+
+MetadataLookup: TypeAlias = Callable[[ResourceName, AgentName], AgentMetadata | None]
+"""Returns the metadata for a resource with this agent, if there is any."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,13 +86,13 @@ def apply_agent_defaults(
 
 def with_role_monitors(
     resource: Resource,
-    metadata: Mapping[str, AgentMetadata],
+    metadata: MetadataLookup,
     defaults: OperationDefaults,
 ) -> Resource:
     """Give the primitives of a promotable clone or bundle a monitor for each role."""
 
     def complete(primitive: Primitive) -> Primitive:
-        known = metadata.get(str(primitive.agent))
+        known = metadata(primitive.name, primitive.agent)
         if known is None:
             return primitive
         for role in unmonitored_roles(primitive):

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.findings import Finding
 from clusterd.config.loader import Loaded
 from clusterd.config.report import SHOWN_MAX, START, Report, omitted_text, split_lines
 from clusterd.config.yaml_tree import MappingNode, Node, Scalar, read
@@ -22,14 +23,23 @@ def add_diagnostics(
     messages: Iterable[str],
     hint: str | None = None,
     severity: Severity = Severity.ERROR,
+    *,
+    was_allowed: bool = False,
 ) -> Loaded:
     """Add a diagnostic for each message. An error discards the configuration.
 
-    Each points at the last `quoted` word of its message. The words are looked up among
-    the keys and values of `text`, each after the previous one.
+    An error is a finding, so it is only a warning if `loaded` accepts it.
+
+    Each diagnostic points at the last `quoted` word of its message. The words are
+    looked up among the keys and values of `text`, each after the previous one.
     """
-    found = []
+    found, findings = [], set(loaded.findings)
     for message in messages:
+        is_error = severity is Severity.ERROR
+        if is_error:
+            finding = Finding(code=code, message=message, was_allowed=was_allowed)
+            findings.add(finding)
+            is_error = finding not in loaded.accepted
         lines, places = _index(text)
         at = START
         for word in _QUOTED.findall(message):
@@ -43,14 +53,15 @@ def add_diagnostics(
                 message=message,
                 file=file,
                 span=at,
-                severity=severity,
+                severity=Severity.ERROR if is_error else Severity.WARNING,
                 excerpt=excerpt,
                 hint=hint,
             )
         )
-    if found and severity is Severity.ERROR:
+    if any(each.severity is Severity.ERROR for each in found):
         loaded = replace(loaded, configuration=None)
-    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+    diagnostics = (*loaded.diagnostics, *found)
+    return replace(loaded, diagnostics=diagnostics, findings=frozenset(findings))
 
 
 def limit_diagnostics(diagnostics: Sequence[Diagnostic]) -> tuple[Diagnostic, ...]:

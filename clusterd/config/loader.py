@@ -13,6 +13,7 @@ from clusterd.config.collectives import CollectiveReader
 from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
 from clusterd.config.diagnostic import Code, Diagnostic, Span
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings, Finding
 from clusterd.config.load_balancers.api_settings import read_api_settings
 from clusterd.config.load_balancers.reader import LoadBalancerReader, PrimitiveReader
 from clusterd.config.mapping_reader import MappingReader
@@ -49,6 +50,7 @@ REMOTE_AGENT = "ocf:pacemaker:remote"
 """A resource with this agent defines a remote node."""
 
 _EMPTY: Mapping[str, str] = MappingProxyType({})
+_NONE_REMEMBERED: Mapping[ResourceName, AgentMetadata] = MappingProxyType({})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -64,6 +66,16 @@ class Loaded:
     agents: tuple[AgentName, ...] = ()
     places: Mapping[ConstraintName, Span] = field(default_factory=dict)
     """The source span of each constraint; a `requires` entry yields several."""
+    findings: frozenset[Finding] = frozenset()
+    """Both those that are errors and those that are `accepted`."""
+    accepted: AcceptedFindings = NO_FINDINGS
+    """The argument of `load`, for the checks that follow it."""
+
+    @property
+    def suits_node(self) -> bool:
+        """Whether it is valid, apart from values that an earlier release accepted."""
+        is_allowed = all(each.was_allowed for each in self.findings)
+        return self.configuration is not None and is_allowed
 
 
 def load(
@@ -73,7 +85,8 @@ def load(
     metadata: Mapping[str, AgentMetadata] | None,
     installed: Collection[str] = (),
     unusable: Mapping[str, str] = _EMPTY,
-    stored: str = "",
+    remembered: Mapping[ResourceName, AgentMetadata] = _NONE_REMEMBERED,
+    accepted: AcceptedFindings = NO_FINDINGS,
     nodes: ClusterNodes = DECLARED_ONLY,
 ) -> Loaded:
     """Parse and validate a configuration. Invalid input never raises.
@@ -81,7 +94,8 @@ def load(
     `file` is the name shown in diagnostics. `metadata` maps `str(AgentName)` to agent
     metadata; None skips all agent checks. `installed` lists other agents, for
     suggestions. `unusable` gives the reason why an installed agent has no metadata.
-    `stored` is text that a cluster has accepted; see `Report.refuse_if_new`.
+    `remembered` gives resources their defaults if `metadata` lacks their agent.
+    The `accepted` findings are warnings instead of errors.
     `nodes` are those that the text may name without declaring them.
     """
     data = _original_bytes(text)
@@ -93,19 +107,20 @@ def load(
             return Loaded(configuration=None, diagnostics=decode_report.diagnostics())
     text = text.removeprefix("\ufeff")
     report = Report(file, split_lines(text))
-    report.stored_lines = {each.strip() for each in split_lines(stored)}
+    report.accepted = accepted
     node = read(text, report)
     if node is None:
         return Loaded(configuration=None, diagnostics=report.diagnostics())
     root = MappingReader(node, ROOT, (), report)
-    configuration, agents = _configuration(root, metadata or {}, nodes)
-    check_constraints(configuration, report)
-    check_pair_settings(configuration, report)
-    check_utilization(configuration, report)
-    check_vip_addresses(configuration, report)
-    check_shell_operators(configuration, report)
+    configuration, agents = _configuration(root, metadata or {}, remembered, nodes)
+    checks = report.for_checks()
+    check_constraints(configuration, checks)
+    check_pair_settings(configuration, checks)
+    check_utilization(configuration, checks)
+    check_vip_addresses(configuration, checks)
+    check_shell_operators(configuration, checks)
     if metadata is not None:
-        check_agents(configuration, metadata, installed, unusable, report)
+        check_agents(configuration, metadata, installed, unusable, checks)
     return Loaded(
         configuration=None if report.has_errors else configuration,
         diagnostics=report.diagnostics(),
@@ -114,6 +129,8 @@ def load(
             each.name: report.span_of("constraint", each.name)
             for each in configuration.constraints
         },
+        findings=report.findings.collected(),
+        accepted=accepted,
     )
 
 
@@ -131,7 +148,10 @@ def _original_bytes(text: str | bytes) -> str | bytes:
 
 
 def _configuration(
-    root: MappingReader, metadata: Mapping[str, AgentMetadata], members: ClusterNodes
+    root: MappingReader,
+    metadata: Mapping[str, AgentMetadata],
+    remembered: Mapping[ResourceName, AgentMetadata],
+    members: ClusterNodes,
 ) -> tuple[Configuration, tuple[AgentName, ...]]:
     """Return the valid parts of the configuration and the agents it uses."""
     cluster = root.mapping("cluster", CLUSTER)
@@ -153,7 +173,13 @@ def _configuration(
     operation_defaults = OperationDefaults(
         meta=operations.texts("meta"), rules=read_rules(operations, OPERATION_RULE)
     )
-    advice = metadata if properties.advice else None
+
+    def metadata_of(name: ResourceName, agent: AgentName) -> AgentMetadata | None:
+        earlier = remembered.get(name)
+        is_same = earlier is not None and earlier.name == agent
+        return metadata.get(str(agent), earlier if is_same else None)
+
+    advice = metadata_of if properties.advice else None
     read_entry = partial(
         read_primitive, report=root.report, metadata=advice, defaults=operation_defaults
     )
@@ -162,7 +188,7 @@ def _configuration(
     balancers = LoadBalancerReader(root, symbols, read_entry)
     generated = balancers.generate_resources()
     declared = (
-        with_role_monitors(each, advice or {}, operation_defaults)
+        with_role_monitors(each, advice, operation_defaults) if advice else each
         for each in CollectiveReader(root, symbols, primitives).read()
     )
     resources = (*declared, *generated)

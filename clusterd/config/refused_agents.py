@@ -63,11 +63,10 @@ def refusals(configuration: Configuration) -> Iterator[Refusal]:
 
 
 def check_refused_agents(configuration: Configuration, report: Report) -> None:
-    """Report the refused resources; only warn if the cluster has stored them."""
+    """Report the refused resources."""
     for each in refusals(configuration):
         at = report.span_of("resources", each.resource, "agent")
-        record = report.warn if report.is_stored(at) else report.error
-        record(Code.UNKNOWN_AGENT, each.text, at, each.hint)
+        report.finding(Code.UNKNOWN_AGENT, each.text, at, each.hint, was_allowed=True)
 
 
 def lock_manager_users(

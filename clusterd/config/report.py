@@ -8,6 +8,7 @@ from difflib import get_close_matches
 from typing import TypeAlias
 
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings, Findings
 
 Path: TypeAlias = tuple[str, ...]
 """Keys from the root to a value: `("resources", "vip", "params", "ip")`."""
@@ -42,28 +43,57 @@ class Report:
         self._dropped: list[Severity] = []
         self._places: dict[Path, Span] = {}
         self._keys: dict[Path, Span] = {}
+        self._paths: dict[Span, Path] = {}
+        """The path by which each span was last looked up; aliases share a span."""
         self._worst = Severity.ERROR
         self.error_count = 0
         """Errors so far, including repeated ones and those that are not shown."""
         self.is_tolerant = False
         """Whether `properties.tolerant` is set; known once the properties are read."""
-        self.stored_lines: Collection[str] = ()
-        """Lines that a cluster has already accepted, without their indentation."""
+        self.accepted: AcceptedFindings = NO_FINDINGS
+        """The findings that are recorded as warnings."""
+        self.findings = Findings()
+        self.is_checking = False
+        """Whether the configuration is complete, so that an error loses no value."""
 
     def refuse_if_new(
         self, code: Code, message: str, at: Span, hint: str | None = None
     ) -> None:
-        """Record an error about a value that earlier versions accepted.
+        """Record a finding about a value that an earlier release accepted.
 
-        It is a warning with `properties.tolerant`, or if its line is already stored.
+        It is only a warning with `properties.tolerant`.
         """
-        add = self.warn if self.is_tolerant or self.is_stored(at) else self.error
-        add(code, message, at, hint)
+        if self.is_tolerant:
+            self.warn(code, message, at, hint)
+        else:
+            self.finding(code, message, at, hint, was_allowed=True)
 
-    def is_stored(self, at: Span) -> bool:
-        """Return whether a cluster has already accepted the line of this span."""
-        line = self._lines[at.line - 1] if at.line <= len(self._lines) else None
-        return line is not None and line.strip() in self.stored_lines
+    def finding(
+        self,
+        code: Code,
+        message: str,
+        at: Span,
+        hint: str | None = None,
+        *,
+        was_allowed: bool = False,
+    ) -> None:
+        """Record an error about a value that stays in the configuration.
+
+        It is only a warning if it is among the `accepted`.
+        """
+        path = self._paths.get(at, ())
+        found = self.findings.add(code, message, path, was_allowed=was_allowed)
+        if found in self.accepted:
+            self.warn(code, message, at, hint)
+        else:
+            self.error_count += 1
+            self._add(self._worst, code, message, at, hint)
+
+    def for_checks(self) -> "Report":
+        """Return a view of this report that records every error as a finding."""
+        view = copy(self)
+        view.is_checking = True
+        return view
 
     def lenient(self) -> "Report":
         """Return a view of this report that records errors as warnings."""
@@ -89,6 +119,9 @@ class Report:
         self, code: Code, message: str, at: Span, hint: str | None = None
     ) -> None:
         """Record an error, which rejects the configuration."""
+        if self.is_checking and self._worst is Severity.ERROR:
+            self.finding(code, message, at, hint)
+            return
         self.error_count += 1
         self._add(self._worst, code, message, at, hint)
 
@@ -110,11 +143,12 @@ class Report:
 
     def span_of(self, *path: str) -> Span:
         """Return the span of the value at `path`, or of its nearest ancestor."""
-        while path:
-            if path in self._places:
-                return self._places[path]
-            path = path[:-1]
-        return START
+        written = path
+        while written and written not in self._places:
+            written = written[:-1]
+        span = self._places[written] if written else START
+        self._paths[span] = path
+        return span
 
     def is_written(self, *path: str) -> bool:
         """Return whether the file has a value at `path`, valid or not."""
@@ -122,7 +156,9 @@ class Report:
 
     def key_span_of(self, *path: str) -> Span:
         """Return the span of the key at `path`, or of its nearest ancestor."""
-        return self._keys.get(path) or self.span_of(*path)
+        span = self._keys.get(path) or self.span_of(*path)
+        self._paths[span] = path
+        return span
 
     def diagnostics(self) -> tuple[Diagnostic, ...]:
         """Return the diagnostics in file order, then a count of any omitted."""

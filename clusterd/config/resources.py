@@ -1,11 +1,12 @@
 """Read primitive resources, their operations, and meta attributes."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from clusterd.config.agent_defaults import (
     CHECK_LEVEL,
     CLUSTER_OPERATIONS,
+    MetadataLookup,
     WrittenOperation,
     apply_agent_defaults,
     as_written,
@@ -87,7 +88,7 @@ def read_primitive(
     node: Node,
     path: Path,
     report: Report,
-    metadata: Mapping[str, AgentMetadata] | None,
+    metadata: MetadataLookup | None,
     defaults: OperationDefaults,
 ) -> Primitive | None:
     """Read one resource; return None if its agent name is invalid.
@@ -96,9 +97,7 @@ def read_primitive(
     """
     entry = MappingReader(node, RESOURCE, path, report)
     agent = _agent(entry)
-    agent_metadata = (
-        metadata.get(str(agent)) if agent and metadata is not None else None
-    )
+    agent_metadata = metadata(name, agent) if agent and metadata else None
     params = entry.texts("params")
     written = _operations(entry, agent_metadata)
     meta = read_meta(entry)
@@ -177,10 +176,11 @@ def _operations(
     found = []
     for name, node, path in entry.children("operations"):
         if name.text not in allowed:
-            entry.report.unknown_name(
+            # The agent may have had it before, and it is never scheduled.
+            entry.report.for_checks().unknown_name(
                 Code.UNKNOWN_OPERATION,
                 f"unknown operation `{name.text}`",
-                name.span,
+                entry.report.key_span_of(*path),
                 name=name.text,
                 known=allowed,
             )

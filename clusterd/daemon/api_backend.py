@@ -34,6 +34,7 @@ from clusterd.api.errors import (
 )
 from clusterd.api.peers import proxy_statistics
 from clusterd.api.status_reader import read_status
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings
 from clusterd.config.loader import Loaded
 from clusterd.daemon import journal
 from clusterd.daemon.engine.base import AnyEngine
@@ -224,12 +225,12 @@ class DaemonBackend:
         raise self._no_workers("run the scheduler")
 
     async def load_configuration(
-        self, text: str, file: str, stored: str = ""
+        self, text: str, file: str, accepted: AcceptedFindings = NO_FINDINGS
     ) -> Loaded:
         """Parse a configuration, unless there are heartbeats that it would delay."""
         if self._any_engine is not None:
             raise self._no_workers("load a configuration")
-        return load_without_agents(text, file, stored)
+        return load_without_agents(text, file, accepted)
 
     def _no_workers(self, action: str) -> RequestRefusedError:
         if self._any_engine is None:

@@ -12,8 +12,12 @@ import os
 import signal
 import socket
 import traceback
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
+from clusterd.config.diagnostic import Severity
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings
 from clusterd.config.loader import Loaded, load
 from clusterd.host.build import LOADED_BUILD
 from clusterd.host.planner_frames import (
@@ -105,14 +109,22 @@ def _is_batch(request: PlanRequest) -> bool:
 
 
 def _load(request: LoadRequest) -> Loaded:
-    return load(
+    """Load for a daemon before 0.3.0, which knows stored lines instead of findings."""
+    read = partial(
+        load,
         request.text,
         file=request.file,
         metadata=request.metadata,
         installed=request.installed,
         unusable=request.unusable,
-        stored=request.stored,
     )
+    loaded = read()
+    errors = (each for each in loaded.diagnostics if each.severity is Severity.ERROR)
+    lines = {each.excerpt.strip() for each in errors}
+    if lines and lines <= set(request.stored.split("\n")):
+        allowed = frozenset(each for each in loaded.findings if each.was_allowed)
+        loaded = read(accepted=AcceptedFindings(allowed))
+    return replace(loaded, findings=frozenset(), accepted=NO_FINDINGS)
 
 
 def _save(writer: InputWriter, request: Request, transition: Transition) -> None:

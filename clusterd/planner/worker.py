@@ -34,6 +34,7 @@ from clusterd.api.worker_protocol import (
     receive,
     send,
 )
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings
 from clusterd.config.loader import Loaded
 from clusterd.fencing.traits import AgentTraits
 from clusterd.host.clock import wall_time
@@ -231,10 +232,10 @@ class WorkerBackend:
         return self._planned.transition
 
     async def load_configuration(
-        self, text: str, file: str, stored: str = ""
+        self, text: str, file: str, accepted: AcceptedFindings = NO_FINDINGS
     ) -> Loaded:
         """Parse and validate a configuration, in this process."""
-        return await load_with_agents(cast("Backend", self), text, file, stored)
+        return await load_with_agents(cast("Backend", self), text, file, accepted)
 
     async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
         """Ask the daemon for the metadata of agents."""

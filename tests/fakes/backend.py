@@ -29,6 +29,7 @@ from clusterd.api.config_loading import cluster_nodes
 from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
+from clusterd.config.findings import NO_FINDINGS, AcceptedFindings
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon.engine.planner_client import PlannerClient
@@ -360,11 +361,11 @@ class FakeBackend:
         return plan(state)
 
     async def load_configuration(
-        self, text: str, file: str, stored: str = ""
+        self, text: str, file: str, accepted: AcceptedFindings = NO_FINDINGS
     ) -> Loaded:
         """Load without metadata, so that any agent is accepted."""
         nodes = cluster_nodes(self.replicated)
-        loaded = load(text, file=file, metadata=None, stored=stored, nodes=nodes)
+        loaded = load(text, file=file, metadata=None, accepted=accepted, nodes=nodes)
         if loaded.configuration is None:
             return loaded
         return replace(loaded, configuration=expand_bundles(loaded.configuration))

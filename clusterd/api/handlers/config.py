@@ -1,5 +1,6 @@
 """API methods to show, validate, compare and apply the configuration."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Literal, cast
@@ -45,11 +46,13 @@ from clusterd.api.responses import (
     TextDocument,
     ValidationAnswer,
 )
+from clusterd.config.diagnostic import Severity
 from clusterd.config.diff import Change as Difference
 from clusterd.config.diff import diff
 from clusterd.config.editing.assignments import apply_edits
 from clusterd.config.editing.document import EditError
 from clusterd.config.editing.meta import meta_edit
+from clusterd.config.findings import ALL_FINDINGS, NO_FINDINGS, AcceptedFindings
 from clusterd.config.late_diagnostics import limit_diagnostics
 from clusterd.config.loader import Loaded
 from clusterd.config.redaction import (
@@ -59,7 +62,6 @@ from clusterd.config.redaction import (
     map_parameters,
     parameters,
 )
-from clusterd.config.report import split_lines
 from clusterd.model.configuration import Configuration
 from clusterd.model.names import ResourceName
 from clusterd.model.pair import is_pair
@@ -334,7 +336,8 @@ async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
         return True
     refuse_on_witness(context.backend, "load a configuration")
     text = state.versions[-1].text
-    new = (await _load_text(context, text, f"version {state.version}")).configuration
+    loaded = await _load_text(context, text, f"version {state.version}")
+    new = loaded.configuration if loaded.suits_node else None
     old = declared_configuration(state)
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
@@ -386,23 +389,53 @@ async def _load_request(
 
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
-    reading = context.backend.load_configuration(text, file)
-    loaded = await context.await_read(reading, f"{file} was not loaded")
+    """Load and check a text. A finding that it does not introduce is only a warning.
+
+    That is any finding of the current version. An older version excuses only values
+    that an earlier release accepted: its agents or addresses may be unusable now.
+    """
+    texts = [each.text for each in context.backend.state().versions]
+    if texts and text == texts[-1]:
+        return await _load_checked(context, text, file, ALL_FINDINGS)
+    loaded = await _load_checked(context, text, file, NO_FINDINGS)
+    # A caller who may not see parameters must not learn whether a guess is stored.
+    may_compare = text in texts or may_see_parameters(context.caller)
+    if not (texts and loaded.findings and may_compare):
+        return loaded
+    accepted = (await _load_checked(context, texts[-1], file, ALL_FINDINGS)).findings
+    if accepted:
+        loaded = await _load_checked(context, text, file, AcceptedFindings(accepted))
+    if older := _version_with_errors(loaded, text, texts[:-1]):
+        findings = (await _load_checked(context, older, file, ALL_FINDINGS)).findings
+        accepted |= {each for each in findings if each.was_allowed}
+        loaded = await _load_checked(context, text, file, AcceptedFindings(accepted))
+    return loaded
+
+
+def _version_with_errors(loaded: Loaded, text: str, older: Sequence[str]) -> str:
+    """Return the `older` text from which the errors of `text` probably come, or ""."""
+    errors = [each for each in loaded.diagnostics if each.severity is Severity.ERROR]
+    if errors and text in older:
+        return text
+    for candidate in reversed(older) if errors else ():
+        if all(each.excerpt.strip() in candidate for each in errors):
+            return candidate
+    return ""
+
+
+async def _load_checked(
+    context: RequestContext, text: str, file: str, accepted: AcceptedFindings
+) -> Loaded:
     backend = context.backend
-    if loaded.configuration is None and (
-        stored := _stored_lines(context, text, loaded)
-    ):
-        reading = backend.load_configuration(text, file, stored)
-        loaded = await context.await_read(reading, f"{file} was not loaded")
+    reading = backend.load_configuration(text, file, accepted)
+    loaded = await context.await_read(reading, f"{file} was not loaded")
     members = backend.state().members
     nodes = frozenset(each.name for each in members)
     if loaded.configuration and (renames := match_members(loaded.configuration, nodes)):
         loaded = with_member_names(loaded, text, file, renames)
     checked = check_patterns(loaded, text, file, nodes)
-    is_stored = any(each.text == text for each in backend.state().versions)
-    known = checked.configuration if is_stored else backend.state().configuration
     traits, is_two = backend.fence_traits(), is_pair(backend.state().full_members)
-    checked = check_fencing(checked, text, file, traits, nodes, known, is_pair=is_two)
+    checked = check_fencing(checked, text, file, traits, nodes, is_pair=is_two)
     checked = check_addresses(checked, text, file, members, backend.resolved_hosts())
     checked = check_agent_names(checked, text, file, backend.state().format)
     if backend.state().cluster:  # A new cluster begins with the current log format.
@@ -421,19 +454,6 @@ async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     checked = warn_two_nodes(checked, text, file, backend.state())
     checked = check_replication(checked, text, file, backend.state())
     return warn_unsupported(checked, text, file)
-
-
-def _stored_lines(context: RequestContext, text: str, loaded: Loaded) -> str:
-    """Return the lines with diagnostics that a stored version has too.
-
-    A caller who may not see parameters must not learn whether a guessed line is stored.
-    """
-    texts = [each.text for each in context.backend.state().versions]
-    if text not in texts and not may_see_parameters(context.caller):
-        return ""
-    lines = {each.excerpt.strip() for each in loaded.diagnostics}
-    known = (each.strip() for stored in texts for each in split_lines(stored))
-    return "\n".join(sorted(lines.intersection(known)))
 
 
 async def _preview(
@@ -485,7 +505,7 @@ async def _secret_names(context: RequestContext, state: Replicated) -> set[str]:
         return set()
     values = parameters(state.configuration)
     stored = await _load_text(context, state.versions[-1].text, "configuration")
-    if stored.configuration is None:
+    if stored.configuration is None or not stored.suits_node:
         return {str(at[-1]) for at in values}
     primitives = (*stored.configuration.primitives(), *state.configuration.primitives())
     private = {name for each in primitives for name in each.private}

@@ -15,6 +15,7 @@ from clusterd.cli.errors import api_error
 from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.objects import UnknownObjectError
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.configuration import Configuration
@@ -112,7 +113,9 @@ def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
 def _configured_primitive(session: Session, name: str) -> Primitive:
     """Return the resource's configuration. Raises ApiError."""
     text = fetch_config(session)["text"]
-    found = load(text, file="configuration", metadata=None, stored=text).configuration
+    found = load(
+        text, file="configuration", metadata=None, accepted=ALL_FINDINGS
+    ).configuration
     live = expand_bundles(found or Configuration())
     known = {str(each.name): each for each in live.primitives()}
     with translate_edit_errors():

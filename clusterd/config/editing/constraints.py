@@ -9,6 +9,7 @@ from clusterd.config.editing.merging import tree_of
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.emitter import Flow, inline
 from clusterd.config.field_text import constraint_text
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.load_balancers.expansion import generated_constraints
 from clusterd.config.loader import load
 from clusterd.model.configuration import Configuration
@@ -34,7 +35,7 @@ class ConstraintEntry:
 
 def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
     """Return the constraints in file order, generated ones last. Raises EditError."""
-    loaded = load(text, file="configuration", metadata=None, stored=text)
+    loaded = load(text, file="configuration", metadata=None, accepted=ALL_FINDINGS)
     if loaded.configuration is None:
         raise EditError(
             "the configuration has errors; run `clusterctl config validate`"

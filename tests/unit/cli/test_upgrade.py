@@ -3,6 +3,7 @@
 from dataclasses import replace
 from pathlib import Path
 
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
@@ -101,8 +102,8 @@ def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
     backend = server.backend
     load_without_metadata = backend.load_configuration
 
-    async def load_with_declaration(text, file):
-        loaded = await load_without_metadata(text, file)
+    async def load_with_declaration(text, file, accepted):
+        loaded = await load_without_metadata(text, file, accepted)
         first, *others = loaded.configuration.resources
         resources = (replace(first, declared_release="fence"), *others)
         declared = replace(loaded.configuration, resources=resources)
@@ -144,7 +145,7 @@ resources:
     meta:
       extra: {failure-timeout: never}
 """
-    stored = load(text, file="f", metadata=None, stored=text).configuration
+    stored = load(text, file="f", metadata=None, accepted=ALL_FINDINGS).configuration
     server.backend.commit(Configure(text=text, configuration=stored))
     version = server.backend.replicated.version
     file = tmp_path / "c.yaml"

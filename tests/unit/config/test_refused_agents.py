@@ -3,6 +3,7 @@
 import pytest
 
 from clusterd.config.diagnostic import Severity
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName
 
@@ -26,7 +27,7 @@ def test_resource_is_refused_if_new_and_loads_if_stored(agent, reason) -> None:
     metadata = {agent: AgentMetadata(name=AgentName.parse(agent))}
 
     new = load(text, file="f", metadata=metadata)
-    stored = load(text, file="f", metadata=metadata, stored=text)
+    stored = load(text, file="f", metadata=metadata, accepted=ALL_FINDINGS)
 
     assert new.configuration is None
     assert reason in new.diagnostics[0].message

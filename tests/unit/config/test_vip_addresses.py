@@ -2,6 +2,7 @@
 
 import pytest
 
+from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.loader import load
 from clusterd.config.vip_addresses import VIP
 from clusterd.model.agent import AgentMetadata, Parameter
@@ -55,7 +56,7 @@ def test_invalid_address_is_refused_without_agent_metadata() -> None:
 
     assert loaded.configuration is None
     assert "is not an IPv4 or IPv6 address" in loaded.diagnostics[0].message
-    assert load(text, file="c.yaml", metadata=None, stored=text).configuration
+    assert load(text, file="c.yaml", metadata=None, accepted=ALL_FINDINGS).configuration
 
 
 def test_prefix_length_does_not_hide_a_duplicate() -> None:

@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from clusterd import __version__
 from scripts.lab.rack import NETWORK, Rack, call, cgroup2_root
 from scripts.lab.testbed import boot_now
 from scripts.lab.waiting import wait_until
@@ -25,7 +26,7 @@ from tests.lab.debian import (
     download_repository,
     portable_packages,
 )
-from tests.lab.howto.debian_cluster import Entry, SwitchTraffic
+from tests.lab.howto.debian_cluster import Entry, SwitchTraffic, running_versions
 
 pytestmark = [
     pytest.mark.lab,
@@ -195,21 +196,22 @@ def without_harm(site):
 
 @pytest.fixture(scope="module")
 def site(released_site):
-    """Upgrade all members, take one back and forward again, and finalize."""
+    """Upgrade all members, take them back, upgrade them again, and finalize."""
     site, first, second = released_site, *released_site.members[:2]
     with without_harm(site):
         on_all(site.members, f"{INSTALL} /lab/new.deb")
         site.reconfigure_proxies()  # The released runners execute the new agents.
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
 
-        shell(second, f"{INSTALL} /lab/old.deb")
-        site.reconfigure_proxies()  # A new runner executes the released agents.
+        on_all(site.members, f"{INSTALL} /lab/old.deb")
+        site.reconfigure_proxies()  # The new runners execute the released agents.
         shell(first, "clusterctl cluster upgrade apply n2 --pause 1s")
-        assert f"{LATEST.version}.post" in shell(
-            first, "clusterctl cluster upgrade || :"
-        )
+        assert running_versions(first) == {LATEST.version, __version__}
         site.reconfigure_proxies()
+        shell(first, "clusterctl cluster upgrade apply --pause 1s")
+        assert running_versions(first) == {LATEST.version}
 
+        on_all([e for e in site.members if e is not second], f"{INSTALL} /lab/new.deb")
         shell(second, f"{INSTALL} /lab/portable.deb")  # With another Python.
         assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
         site.reconfigure_proxies()

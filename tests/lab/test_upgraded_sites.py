@@ -1,6 +1,7 @@
 """Upgrade a database cluster and pairs from the latest release, under traffic.
 
-The upgrade must disturb nothing, and the new release's failover must work afterwards.
+Neither the upgrade nor going back may disturb anything, and the new release's failover
+must work afterwards.
 """
 
 import time
@@ -9,15 +10,16 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from clusterd import __version__
 from scripts.lab.cluster import ROOT
-from tests.compat.release import LATEST, released_package, released_tree
+from tests.compat.release import FOURTH, LATEST, released_package, released_tree
 from tests.lab import test_packaged_pairs as pairs
 from tests.lab.databases import faults
 from tests.lab.databases.kinds import EXAMPLE, KINDS
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import running_site
 from tests.lab.debian import can_install_packages, clusterd_package
-from tests.lab.howto.debian_cluster import upgrade
+from tests.lab.howto.debian_cluster import running_versions, upgrade
 from tests.lab.howto.page import shell
 from tests.lab.packaged_pair import packaged_pair
 
@@ -37,35 +39,65 @@ def package(tmp_path_factory):
     return clusterd_package(tmp_path_factory.mktemp("package"))
 
 
+def upgrade_after_going_back(rack, release, package):
+    """Upgrade all hosts, take them back to the release, upgrade again and finalize."""
+    for version, file in (
+        (__version__, package),
+        (release.version, released_package(release)),
+        (__version__, package),
+    ):
+        upgrade(rack, file)
+        assert running_versions(rack.hosts[0]) == {version}
+    shell(rack.hosts[0], FINALIZE)
+
+
+def upgrade_database(site, release, package):
+    """Check that the upgrade keeps the servers and their replication sessions."""
+    primary = site.primary()
+
+    def processes():
+        senders = "SELECT pid FROM pg_stat_replication ORDER BY pid"
+        return site.hosts.on_all("pgrep -ox postgres"), faults.sql(primary, senders)
+
+    before = processes()
+
+    upgrade_after_going_back(site.hosts.rack, release, package)
+
+    site.await_whole()
+    print(f"upgrade: {(result := site.result())}")  # noqa: T201
+    assert (site.primary(), processes(), result.lost) == (primary, before, 0)
+
+
+def replace_primary(site):
+    primary = site.primary()
+
+    faults.power_cut(site)
+
+    site.await_whole()
+    print(f"power cut: {(result := site.result())}")  # noqa: T201
+    assert (site.primary() is primary, result.lost) == (False, 0)
+    site.await_copies()
+
+
 @pytest.mark.databases
 def test_postgresql_keeps_its_sessions_and_then_rejoins_a_primary(package, tmp_path):
-    example = released_tree(LATEST) / EXAMPLE.relative_to(ROOT)
-    kind = replace(KINDS["pgsqlms"], configuration=yaml.safe_load(example.read_text()))
+    kind = KINDS["postgresql"]
     with running_site(tmp_path, kind, Clusterd(), released_package(LATEST)) as site:
-        primary = site.primary()
+        upgrade_database(site, LATEST, package)
+        replace_primary(site)
 
-        def processes():
-            senders = "SELECT pid FROM pg_stat_replication ORDER BY pid"
-            return site.hosts.on_all("pgrep -ox postgres"), faults.sql(primary, senders)
 
-        before = processes()
-
-        upgrade(site.hosts.rack, package)
-        shell(primary, FINALIZE)
-
-        site.await_whole()
-        print(f"upgrade: {(result := site.result())}")  # noqa: T201
-        assert (site.primary(), processes(), result.lost) == (primary, before, 0)
+@pytest.mark.databases
+def test_pgsqlms_example_of_0_4_0_is_upgraded_to_the_current_one(package, tmp_path):
+    example = released_tree(FOURTH) / EXAMPLE.relative_to(ROOT)
+    kind = replace(KINDS["pgsqlms"], configuration=yaml.safe_load(example.read_text()))
+    with running_site(tmp_path, kind, Clusterd(), released_package(FOURTH)) as site:
+        upgrade_database(site, FOURTH, package)
 
         # The example's `bindir` restarts the servers.
-        shell(primary, f"clusterctl config apply {EXAMPLE} --yes --wait")
+        shell(site.primary(), f"clusterctl config apply {EXAMPLE} --yes --wait")
         site.await_whole()
-        faults.power_cut(site)
-
-        site.await_whole()
-        print(f"power cut: {(result := site.result())}")  # noqa: T201
-        assert (site.primary() is primary, result.lost) == (False, 0)
-        site.await_copies()
+        replace_primary(site)
 
 
 @pytest.mark.parametrize(
@@ -78,9 +110,8 @@ def test_pair_loses_no_request_and_then_outlasts_a_node(kind, package, tmp_path)
         holder, idle = pair.restore()
         proxy = shell(holder, "pgrep -ox haproxy")
 
-        with pair.lossless("upgrade"):
-            upgrade(pair.rack, package)
-            shell(holder, FINALIZE)
+        with pair.lossless("upgrade and going back"):
+            upgrade_after_going_back(pair.rack, LATEST, package)
             assert pair.restore() == (holder, idle)
         with pair.lossless("power cut of the idle node", may_fence=[idle.name]):
             idle.power_off()

@@ -2,6 +2,7 @@
 
 import compileall
 import contextlib
+import json
 import shutil
 import sys
 import time
@@ -187,6 +188,16 @@ def upgrade(rack, package):
     shutil.copy(package, rack.shared / "next.deb")
     DebianHosts(rack).on_all("apt-get install --yes --allow-downgrades /lab/next.deb")
     shell(rack.hosts[0], "clusterctl cluster upgrade apply")
+
+
+def running_versions(host):
+    """Return the releases of the daemons, guards and runners of all members."""
+    listed = shell(host, "clusterctl cluster upgrade -o json || true")
+    return {
+        build.partition(".post")[0]
+        for node in json.loads(listed)["builds"]
+        for build in node["running"].values()
+    }
 
 
 def corosync_setup(hosts):

@@ -15,6 +15,7 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from clusterd.host.mounts import cgroup2_mount_points
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.background import in_background
 from clusterd.ocf.call import Call
@@ -198,14 +199,13 @@ def _leave_resource(instance: str) -> None:
     parent, _, name = own.rpartition("/")
     if not instance or name.replace("%2E", ".") != instance:
         return
-    for mount in map(str.split, read_text("/proc/self/mounts").splitlines()):
-        if mount[2] == "cgroup2":
-            with suppress(OSError):
-                directory = f"{mount[1]}{parent}/{_DETACHED_CGROUP}"
-                if os.path.isdir(mount[1] + own):  # noqa: PTH112
-                    os.makedirs(directory, exist_ok=True)
-                    with open(f"{directory}/cgroup.procs", "w") as file:
-                        file.write("0")
+    for root in cgroup2_mount_points():
+        with suppress(OSError):
+            directory = f"{root}{parent}/{_DETACHED_CGROUP}"
+            if os.path.isdir(root + own):  # noqa: PTH112
+                os.makedirs(directory, exist_ok=True)
+                with open(f"{directory}/cgroup.procs", "w") as file:
+                    file.write("0")
 
 
 def _describe(program: str, status: int, output: bytes) -> str:

@@ -11,6 +11,8 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
+from clusterd.host.mounts import cgroup2_mount_points
+
 RESOURCES = "resources"
 FROZEN = "clusterd-frozen"
 """The child cgroup that holds frozen processes; see `freezing`."""
@@ -98,8 +100,6 @@ def own_cgroup(other: Path) -> Path:
 
 def cgroup_mount_point() -> Path:
     """Return the mount point of the cgroup v2 hierarchy. Raises OSError."""
-    for line in Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines():
-        _, cgroup, kind, *_ = line.split()
-        if kind == "cgroup2":
-            return Path(cgroup)
+    if points := cgroup2_mount_points():
+        return Path(points[0])
     raise OSError("no cgroup v2 hierarchy is mounted")

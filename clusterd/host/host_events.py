@@ -92,7 +92,7 @@ class HostEvents:
 
     def _watch_mounts(self) -> None:
         """Watch for edges, because the table is always readable."""
-        table = self._sources.enter_context(MOUNT_TABLE.open("rb"))
+        table = self._sources.enter_context(open(MOUNT_TABLE, "rb"))  # noqa: PTH123, SIM115  # `close` closes it.
         changes = self._sources.enter_context(select.epoll())
         changes.register(table, select.EPOLLIN | select.EPOLLET)
         self._add_reader(changes.fileno(), partial(changes.poll, 0))

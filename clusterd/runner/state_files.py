@@ -4,6 +4,8 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
+from clusterd.host.mounts import all_mounts
+
 
 def remove_state_files(directory: Path, instance: str, spared: Iterable[str]) -> None:
     """Remove `NAME.*`, except the files of `spared` resources. Raises OSError."""
@@ -17,8 +19,11 @@ def remove_state_files(directory: Path, instance: str, spared: Iterable[str]) ->
 def _remove(path: Path) -> None:
     if path.is_symlink() or not path.is_dir():
         path.unlink(missing_ok=True)
-    elif os.fsencode(f"/{path.name}") not in Path("/proc/self/mounts").read_bytes():
-        # Nothing is mounted on it or below it.
+    elif not _contains_mount(path.resolve()):
         import shutil  # noqa: PLC0415  # It would enlarge every forked agent.
 
         shutil.rmtree(path)
+
+
+def _contains_mount(directory: Path) -> bool:
+    return any(Path(each.directory).is_relative_to(directory) for each in all_mounts())

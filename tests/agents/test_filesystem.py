@@ -74,6 +74,51 @@ def test_lifecycle_with_read_and_write_checks(mounted: Resource) -> None:
     assert codes == [7, 0, 0, 0, 0, 0, 0, 0, 0, 7]
 
 
+ODD_MOUNTS = {
+    "empty source": ("", "plain"),
+    "form feed": ("tmpfs", "form\ffeed"),
+    "carriage return": ("tmpfs", "carriage\rreturn"),
+    "no-break space": ("- -", "no\xa0break"),
+    "not UTF-8": ("caf\udce9", "caf\udce9"),
+}
+"""The source and the name of the mount point."""
+
+
+@pytest.mark.parametrize(("source", "name"), ODD_MOUNTS.values(), ids=ODD_MOUNTS)
+def test_lifecycle_beside_and_above_an_odd_mount(
+    mounted: Resource, tmp_path: Path, source: str, name: str
+) -> None:
+    def mount_in(parent: str | Path) -> None:
+        inside(mounted, "mkdir", f"{parent}/{name}")
+        inside(mounted, "mount", "-t", "tmpfs", "--", source, f"{parent}/{name}")
+
+    mount_in(tmp_path)
+    codes = [mounted.run(action).code for action in ("monitor", "start", "monitor")]
+    assert codes == [7, 0, 0]
+
+    mount_in(mounted.parameters["directory"])
+    codes = [mounted.run(action).code for action in ("monitor", "stop", "monitor")]
+
+    assert codes == [0, 0, 7]
+    inside(mounted, "umount", f"{tmp_path}/{name}")  # The stop has left it.
+
+
+def test_start_warns_of_an_fstab_entry_beside_odd_ones(
+    mounted: Resource, tmp_path: Path
+) -> None:
+    own = mounted.parameters["directory"].replace(" ", "\\040")
+    (tmp_path / "fstab").write_bytes(
+        b"//nas/a /mnt/a\\b cifs defaults\nnas:/b /mnt/caf\xe9 nfs defaults\n"
+        + f"tmpfs\t{own}/ tmpfs\n".encode()
+    )
+    inside(mounted, "mount", "--bind", str(tmp_path / "fstab"), "/etc/fstab")
+
+    started = mounted.run("start")
+
+    assert started.code == 0
+    assert "add `noauto` to that entry" in started.stderr
+
+
 def test_stop_kills_blocking_processes(mounted: Resource) -> None:
     mounted.run("start")
     user = use(mounted, "trap '' TERM; while :; do sleep 0.1; done")

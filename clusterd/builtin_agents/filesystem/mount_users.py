@@ -7,7 +7,7 @@ Only path names in /proc and /sys are compared, so a hung file system is never a
 # pathlib costs 9 ms.
 import os
 
-from clusterd.builtin_agents.filesystem.mounts import Mount, parse_mounts, unescape
+from clusterd.host.mounts import Mount, parse_mounts, read_table, unescape
 from clusterd.ocf.attempt import answer
 from clusterd.ocf.process import Process, identify, read_text
 
@@ -46,8 +46,7 @@ def find_namespace_users(device: str) -> list[Process]:
     def keeps(pid: str) -> bool:
         space = _target(f"/proc/{pid}/ns/mnt")
         if space not in ours and space not in known:
-            mounts = parse_mounts(read_text(f"/proc/{pid}/mountinfo"))
-            known[space] = any(each.device == device for each in mounts)
+            known[space] = any(each.device == device for each in _mounts_of(pid))
         return known.get(space, False)
 
     return _find_processes(keeps)
@@ -87,9 +86,15 @@ def _sees(pid: str, mount: Mount) -> bool:
     """
     if _target(f"/proc/{pid}/ns/mnt") == _target("/proc/self/ns/mnt"):
         return True
-    mounts = parse_mounts(read_text(f"/proc/{pid}/mountinfo"))
-    here = [each.device for each in mounts if each.directory == mount.directory]
+    here = [e.device for e in _mounts_of(pid) if e.directory == mount.directory]
     return here[-1:] == [mount.device]
+
+
+def _mounts_of(pid: str) -> list[Mount]:
+    try:
+        return parse_mounts(read_table(f"/proc/{pid}/mountinfo"))
+    except OSError:  # The process has exited.
+        return []
 
 
 def _is_in(path: str, directory: str) -> bool:

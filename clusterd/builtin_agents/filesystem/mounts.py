@@ -1,8 +1,15 @@
-"""Read the mount table from /proc/self/mountinfo and match mounts to devices."""
+"""Find the mounts of a directory, and match mounts to devices."""
 
 # pathlib would cost every monitor 9 ms.
 import os
 
+from clusterd.host.mounts import (
+    Mount,
+    all_mounts,
+    is_mounted_at_boot,
+    parse_mounts,  # noqa: F401  # `clusterd.ocf.mounts` offers this name.
+    unescape,  # noqa: F401  # As above.
+)
 from clusterd.ocf.process import read_text
 
 _BY = {
@@ -11,26 +18,6 @@ _BY = {
     "PARTUUID": "by-partuuid",
     "PARTLABEL": "by-partlabel",
 }
-
-
-class Mount:
-    """One line of /proc/self/mountinfo, see proc(5). `device` is major:minor."""
-
-    def __init__(self, line: str) -> None:
-        words = line.split()
-        rest = words.index("-")
-        self.device = words[2]
-        self.root = unescape(words[3])
-        self.directory = unescape(words[4])
-        self.fstype = words[rest + 1]
-        self.source = unescape(words[rest + 2])
-        options = [*words[5].split(","), *words[rest + 3].split(",")]
-        self.is_read_only = "ro" in options
-
-
-def parse_mounts(text: str) -> list[Mount]:
-    """Parse a mountinfo file, in mount order."""
-    return [Mount(line) for line in text.splitlines()]
 
 
 def mounted_at(directory: str) -> Mount | None:
@@ -76,16 +63,6 @@ def later_copies(own: Mount) -> list[Mount]:
     ]
 
 
-def is_mounted_at_boot(directory: str) -> bool:
-    """Return whether /etc/fstab lists the directory without `noauto`."""
-    lines = [line.split() for line in read_text("/etc/fstab").splitlines()]
-    return any(
-        unescape(words[1]) == directory and "noauto" not in words[3].split(",")
-        for words in lines
-        if len(words) > 3 and not words[0].startswith("#")
-    )
-
-
 def is_same_source(mount: Mount, device: str) -> bool:
     """Return whether a mount is of `device`: a path, UUID=, LABEL= or NFS export.
 
@@ -123,14 +100,3 @@ def _is_bound(mount: Mount, path: str) -> bool:
 
 def _is_below(path: str, directory: str) -> bool:
     return f"{path}/".startswith(directory.rstrip("/") + "/")
-
-
-def all_mounts() -> list[Mount]:
-    """Return the mounts of this process's namespace, in mount order."""
-    return parse_mounts(read_text("/proc/self/mountinfo"))
-
-
-def unescape(word: str) -> str:
-    """Decode the kernel's octal escapes in a path, such as that for a space."""
-    first, *others = word.split("\\")
-    return first + "".join(chr(int(part[:3], 8)) + part[3:] for part in others)

@@ -11,6 +11,7 @@ import shutil
 import stat
 import time
 from contextlib import suppress
+from pathlib import Path
 from typing import NoReturn
 
 from clusterd.builtin_agents.postgresql.installation import (
@@ -40,6 +41,7 @@ from clusterd.builtin_agents.postgresql.wal import (
     Repair,
     choose_repair,
 )
+from clusterd.host.mounts import all_mounts, fstab_entries
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_info, log_warning
@@ -110,7 +112,7 @@ def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
     if (repair := _needed_repair(instance, record, upstream)) is Repair.NONE:
         return
     require_stopped(files)
-    _require_mounted(files)
+    require_mounted(files.data)
     if not files.is_unfinished and (lack := files.lack_of_space()):
         raise Failed(lack)
     instance.set_score(is_eligible=False)
@@ -154,15 +156,13 @@ def _needed_repair(instance: Instance, record: Record, upstream: Upstream) -> Re
     return choose_repair(data, Lineage.parse(record.data), upstream.ends, obstacle)
 
 
-def _require_mounted(files: Installation) -> None:
-    def mount_points(table: str) -> set[str]:
-        lines = (
-            each.partition("#")[0].split() for each in read_text(table).split("\n")
-        )
-        return {os.path.realpath(words[1]) for words in lines if len(words) > 2}
-
-    for each in mount_points("/etc/fstab") - mount_points("/proc/self/mounts") - {"/"}:
-        if files.data.is_relative_to(each):
+def require_mounted(data: Path) -> None:
+    """Raise Failed if /etc/fstab has an unmounted file system above `data`."""
+    mounted = {each.directory for each in all_mounts()}
+    # Only these are resolved, because a mount of a dead NFS server would block.
+    missing = (point for point, _ in fstab_entries() if point not in mounted)
+    for each in set(map(os.path.realpath, missing)) - mounted - {"/"}:
+        if data.is_relative_to(each):
             raise Failed(f"{each} is in /etc/fstab, but is not mounted")
 
 

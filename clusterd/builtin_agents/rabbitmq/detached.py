@@ -7,6 +7,7 @@ slack. This module resets all three.
 import contextlib
 import os
 
+from clusterd.host.mounts import cgroup2_mount_points
 from clusterd.ocf.attempt import attempt
 from clusterd.ocf.process import read_text
 
@@ -38,9 +39,8 @@ def _leave_resource() -> None:
     _write("/proc/self/timerslack_ns", _USUAL_SLACK)
     lines = read_text("/proc/self/cgroup").splitlines()
     own = next((line[3:] for line in lines if line.startswith("0::")), "")
-    mounts = (line.split() for line in read_text("/proc/self/mounts").splitlines())
-    root = next((words[1] for words in mounts if words[2] == "cgroup2"), "")
-    _write(f"{root}{own.rpartition('/')[0]}/cgroup.procs", "0")
+    for root in cgroup2_mount_points()[:1]:
+        _write(f"{root}{own.rpartition('/')[0]}/cgroup.procs", "0")
 
 
 def _write(path: str, text: str) -> None:

@@ -14,7 +14,13 @@ from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
-from clusterd.host.mounts import unescape
+from clusterd.host.mounts import (
+    all_mounts,
+    as_utf8,
+    is_mounted_at_boot,
+    parse_mounts,
+    read_table,
+)
 
 _NETWORK_OR_POOL = frozenset(
     {
@@ -45,23 +51,20 @@ class Mount:
 
 def storage_mounts() -> tuple[Mount, ...]:
     """Return the block-backed and network file systems. Raises OSError."""
-    return parse_mounts(_read("/proc/self/mountinfo"))
+    return storage_in(read_table())
 
 
 @lru_cache(maxsize=1)
-def parse_mounts(mountinfo: str) -> tuple[Mount, ...]:
+def storage_in(mountinfo: str) -> tuple[Mount, ...]:
     """Return the block-backed and network file systems in a `mountinfo` text."""
-    lines = _read("/proc/filesystems").splitlines()
+    lines = Path("/proc/filesystems").read_text(encoding="ascii").splitlines()
     block_backed = {line.strip() for line in lines if not line.startswith("nodev")}
     types = (block_backed | _NETWORK_OR_POOL) - _IMAGES
-    mounts = []
-    for line in mountinfo.split("\n")[:-1]:
-        head, _, tail = line.partition(" - ")
-        fstype, source, *_ = tail.split(" ")
-        if fstype in types or fstype.startswith("fuseblk."):
-            _, _, device, _, point, *_ = head.split(" ")
-            mounts.append(Mount(device, unescape(point), fstype, unescape(source)))
-    return tuple(mounts)
+    return tuple(
+        Mount(each.device, as_utf8(each.directory), each.fstype, as_utf8(each.source))
+        for each in parse_mounts(mountinfo)
+        if each.fstype in types or each.fstype.startswith("fuseblk.")
+    )
 
 
 def named_storage(words: Collection[str]) -> str:
@@ -72,7 +75,7 @@ def named_storage(words: Collection[str]) -> str:
     """
     for mount in storage_mounts():
         is_named = mount.point in words and mount.point != "/"
-        if is_named and (mount.source in words or mount.point not in _boot_mounts()):
+        if is_named and (mount.source in words or not is_mounted_at_boot(mount.point)):
             return str(mount)
     for word in sorted(words):
         if word.startswith("/dev/") and _is_block_device(word):
@@ -82,9 +85,8 @@ def named_storage(words: Collection[str]) -> str:
 
 def is_host_mount(point: str) -> bool:
     """Return whether the host mounts this by itself: at boot, or on access."""
-    lines = _read("/proc/self/mountinfo").splitlines()
-    triggers = (unescape(e.split(" ")[4]) for e in lines if " - autofs " in e)
-    return point in _boot_mounts() or any(map(Path(point).is_relative_to, triggers))
+    triggers = (each.directory for each in all_mounts() if each.fstype == "autofs")
+    return is_mounted_at_boot(point) or any(map(Path(point).is_relative_to, triggers))
 
 
 def open_block_device(pids: Iterable[int]) -> str:
@@ -102,27 +104,8 @@ def open_block_device(pids: Iterable[int]) -> str:
     return ""
 
 
-def _boot_mounts() -> set[str]:
-    """Return the mount points that /etc/fstab mounts automatically."""
-    try:
-        entries = [line.split() for line in _read("/etc/fstab").splitlines()]
-    except OSError:
-        return set()
-    return {
-        os.path.normpath(unescape(fields[1]))
-        for fields in entries
-        if len(fields) >= 4
-        and not fields[0].startswith("#")
-        and "noauto" not in fields[3].split(",")
-    }
-
-
 def _is_block_device(path: str) -> bool:
     try:
         return stat.S_ISBLK(Path(path).stat().st_mode)
     except (OSError, ValueError):
         return False
-
-
-def _read(path: str) -> str:
-    return Path(path).read_bytes().decode(errors="replace")

@@ -1,6 +1,6 @@
 """The evidence store and the mount table."""
 
-from clusterd.runner.evidence.storage import parse_mounts
+from clusterd.runner.evidence.storage import storage_in
 from clusterd.runner.evidence.store import Evidence, EvidenceStore
 
 
@@ -21,7 +21,7 @@ def test_forgotten_evidence_does_not_return_after_a_restart(tmp_path):
 
 
 def test_network_mounts_count_and_virtual_ones_do_not():
-    mounts = parse_mounts(
+    mounts = storage_in(
         "1 0 0:50 / /srv/my\\040data rw shared:1 - nfs4 nas:/data rw\n"
         "2 0 0:51 / /srv/bricks rw - fuse.glusterfs nas:/bricks rw\n"
         "3 0 0:52 / /merged rw - overlay overlay rw\n"

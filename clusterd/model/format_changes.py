@@ -160,3 +160,7 @@ REPLICATION_RECORD_FORMAT = 5
 from the promotion scores."""
 
 # Format 6, version 0.6.0.
+
+MISSED_RESTART_FORMAT = 6
+"""A restart or reload that is requested while a node is isolated applies to what that
+node has started alone. Before, such a start counted as the restart, even if earlier."""

@@ -571,6 +571,8 @@ class ReportIsolation:
     seconds: float = 0.0
     started: tuple[Operation, ...] = ()
     wall: float = 0.0
+    copied_at: int = 0
+    """The log index from which it worked alone; 0 before `MISSED_RESTART_FORMAT`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,7 +3,7 @@
 See docs/decisions/node-isolated-start.md.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
@@ -33,6 +33,7 @@ from clusterd.state.history import accept, entry
 from clusterd.state.membership import admit
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
+from clusterd.state.restart import with_requests_since
 
 _EXITING = "daemon exit"
 """The author of the bans with which an exiting daemon gives up these resources."""
@@ -142,13 +143,7 @@ def report_isolation(
             for each in status.histories_on(node)
             if history_name(each.instance) not in names
         }
-        started = (
-            NodeHistory(
-                node=node, instance=each.instance, started=_with_request(state, each)
-            )
-            for each in command.started
-        )
-        for each in (*_to_probe(status, node, names), *started):
+        for each in (*_to_probe(status, node, names), *_reported(state, command)):
             reported = replace(each, reported_at=state.index)
             histories[history_name(each.instance)] = reported
         status = status.with_histories_on(node, list(histories.values()))
@@ -158,6 +153,24 @@ def report_isolation(
     text = f"{node} managed resources without quorum for {command.seconds:.1f} s"
     cause = "it was cut off or evicted, and they have `on-doubt: start`"
     return accept(state, entry("isolated", text, command.wall, node=node, cause=cause))
+
+
+def _reported(state: Replicated, command: ReportIsolation) -> Iterable[NodeHistory]:
+    """Return the reported instances, marked for the requests that they have missed.
+
+    No clock orders a request and an isolated start, so the start counts as earlier.
+    """
+    histories: dict[str, NodeHistory] = {
+        each.instance: NodeHistory(
+            node=command.node,
+            instance=each.instance,
+            started=_with_request(state, each),
+        )
+        for each in command.started
+    }
+    if not command.copied_at:
+        return histories.values()
+    return with_requests_since(state, command.copied_at, histories).values()
 
 
 def _with_request(state: Replicated, reported: Operation) -> Operation:

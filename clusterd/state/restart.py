@@ -8,13 +8,14 @@ it and its dependents in one transition. The next start records a fresh digest. 
 restart therefore completes even if the client disconnects or the node is probed again.
 """
 
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.agent import Standard
 from clusterd.model.format_changes import UNIT_RELOAD_FORMAT
-from clusterd.model.names import ResourceName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.result import OperationResult
 from clusterd.model.status import RELOAD_ASKED, RESTART_ASKED, NodeHistory
 from clusterd.state.activity import is_active
@@ -32,15 +33,7 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
     if not names:
         text = f'no resource "{command.resource}"'
         return state, Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
-    is_unit = is_single_unit(state, command.resource)
-    history = {
-        key: _mark_outdated(
-            each, state.format, is_reload=command.is_reload, is_unit=is_unit
-        )
-        if history_name(each.instance) in names and command.node in (None, each.node)
-        else each
-        for key, each in state.status.history.items()
-    }
+    history = _mark_requested(state, command, state.status.history)
     where = f" on {command.node}" if command.node else ""
     what = "reload" if command.is_reload else "restart"
     event = entry(
@@ -54,6 +47,36 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
     )
     changed = replace(state, status=replace(state.status, history=history))
     return accept(changed, event)
+
+
+def with_requests_since(
+    state: Replicated, index: int, histories: Mapping[str, NodeHistory]
+) -> Mapping[str, NodeHistory]:
+    """Mark `histories` for the restarts and reloads requested after a log index."""
+    for event in state.history:
+        if event.index > index and event.kind in ("restart", "reload"):
+            command = Restart(
+                resource=ResourceName(event.resource),
+                node=NodeName(event.node) if event.node else None,
+                is_reload=event.kind == "reload",
+            )
+            histories = _mark_requested(state, command, histories)
+    return histories
+
+
+def _mark_requested(
+    state: Replicated, command: Restart, histories: Mapping[str, NodeHistory]
+) -> dict[str, NodeHistory]:
+    names = parts_of(command.resource, state)
+    is_unit = is_single_unit(state, command.resource)
+    return {
+        key: _mark_outdated(
+            each, state.format, is_reload=command.is_reload, is_unit=is_unit
+        )
+        if history_name(each.instance) in names and command.node in (None, each.node)
+        else each
+        for key, each in histories.items()
+    }
 
 
 def can_reload(history: NodeHistory) -> bool:

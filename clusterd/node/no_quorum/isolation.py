@@ -18,6 +18,7 @@ from clusterd.executor.inputs import Cancel, Recorded
 from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeChange, only_transient_of
 from clusterd.model.exclusive import activating_operation
+from clusterd.model.format_changes import MISSED_RESTART_FORMAT
 from clusterd.model.isolation import isolation_scope, started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, history_name
@@ -85,6 +86,8 @@ class Isolation:
         self.state: Replicated | None = None
         """The private state; None unless this node is isolated."""
         self._since = 0.0
+        self._copied_at = 0
+        """The log index of the first private state that is not reported yet."""
         self._is_probing = self._is_removed = self._is_stopping = False
         self._ban_due = float("-inf")
         self._evicted_since: float | None = None
@@ -257,6 +260,7 @@ class Isolation:
         self.state = isolated_state(context.state, node, boot, context.wall)
         self._inbox = OperationInbox(node, is_isolated=True)
         self._since = context.now
+        self._copied_at = self._copied_at or context.state.index
         self._inbox.take_ready(self.state, lease_valid=False)  # Nothing to adopt.
         self._is_reported, self._report = False, None
         return [_CUT_OFF_NOTE] * is_cut_off + self._lead(is_probing=True)
@@ -279,11 +283,13 @@ class Isolation:
         for each in self._attributes.values():
             self._submit(each, context.now)
         self._attributes, self._report_due, self._starts_at = {}, context.now, None
+        has_index = context.state.format >= MISSED_RESTART_FORMAT
         self._report = ReportIsolation(
             node=context.node,
             seconds=context.now - self._since,
             started=tuple(filter(None, map(activating_operation, histories))),
             wall=context.wall,
+            copied_at=self._copied_at if has_index else 0,
         )
         return [
             effect
@@ -295,7 +301,7 @@ class Isolation:
     def on_applied(self, command: Command) -> list[Effect]:
         """React to a command of the real log."""
         if command == self._report:
-            self._is_reported, self._report = True, None
+            self._is_reported, self._report, self._copied_at = True, None, 0
         context = self._real()
         if not started_without_quorum(context.state.configuration):
             return []

@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.format_changes import MISSED_RESTART_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.status import RESTART_ASKED, Hold, HoldKind
 from clusterd.node.inputs import LeadershipRequested, RaftReceived, RemovalReported
@@ -19,6 +20,7 @@ from clusterd.state.command import (
     SetAttributes,
     SetHold,
 )
+from clusterd.state.formats import FORMAT
 from clusterd.state.isolation import report_isolation
 from clusterd.state.reply import Accepted, Refused
 from clusterd.state.restart import restart
@@ -467,3 +469,76 @@ def test_report_ends_a_restart_request_only_after_a_new_start(found_by, is_open)
     state, _ = report_isolation(state, report)
 
     assert (state.status.of(N1, "vip").started.digest == RESTART_ASKED) == is_open
+
+
+def with_two_holders(log_format=FORMAT):
+    """Return a cluster whose preferred node n3 is cut off, and has started `site`."""
+    text = THREE + (SITE % N3).replace("stickiness: 1000", "stickiness: 0")
+    world = running(text, log_format)
+    world.cut = {N3}
+    world.until(lambda: len(world.holders()) == 2, 20.0)
+    world.computers[N3].active.discard("vip")  # Its monitor notices that.
+    forget_calls(world)
+    world.run(10.0)
+    assert "start vip" in changes(world, N3)
+    return world
+
+
+def reconnect(world):
+    """End the cut; return what n3, which keeps `site`, then does to `vip`."""
+    forget_calls(world)
+    world.cut = set()
+    world.run(15.0)
+    assert world.holders() == [N3]
+    return [each for each in changes(world, N3) if each.endswith("vip")]
+
+
+@pytest.mark.parametrize(
+    ("request_", "expected"),
+    [
+        (Restart(resource="vip"), ["stop vip", "start vip"]),
+        (Restart(resource="site", node=N3), ["stop vip", "start vip"]),
+        (Restart(resource="vip", node=N1), []),
+        (Restart(resource="db"), []),
+    ],
+    ids=["everywhere", "group on the node", "other node", "other resource"],
+)
+def test_restart_reaches_what_an_isolated_node_had_started(request_, expected):
+    world = with_two_holders()
+
+    assert isinstance(world.request(N1, request_), Accepted)
+    world.run(5.0)
+
+    assert reconnect(world) == expected
+
+
+def test_restart_of_an_isolated_start_waits_for_the_end_of_maintenance():
+    world = with_two_holders()
+    maintenance = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
+    for command in (maintenance, Restart(resource="vip")):
+        assert isinstance(world.request(N1, command), Accepted)
+    forget_calls(world)
+    world.cut = set()
+    world.run(15.0)
+    assert "stop vip" not in changes(world, N3)
+
+    world.request(N1, ClearHold(kind=HoldKind.MAINTENANCE))
+
+    assert reconnect(world) == ["stop vip", "start vip"]
+
+
+def test_restart_from_before_the_isolation_is_not_repeated():
+    world = running(THREE + (SITE % N3).replace("stickiness: 1000", "stickiness: 0"))
+    assert isinstance(world.request(N1, Restart(resource="vip")), Accepted)
+    world.run(5.0)
+    world.cut = {N3}
+    world.until(lambda: len(world.holders()) == 2, 20.0)
+
+    assert reconnect(world) == []
+
+
+def test_report_has_no_log_index_before_the_upgrade_is_finalized():
+    world = with_two_holders(MISSED_RESTART_FORMAT - 1)
+    assert isinstance(world.request(N1, Restart(resource="vip")), Accepted)
+
+    assert reconnect(world) == []

@@ -9,9 +9,11 @@ from dataclasses import dataclass
 
 from clusterd.executor.effects import RunAgent
 from clusterd.model.exclusive import activating_operation
+from clusterd.model.format_changes import MISSED_RESTART_FORMAT
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import primitives_of
 from clusterd.model.status import REJOIN
+from clusterd.node.no_quorum.isolation import ISOLATED_ID_PREFIX
 from clusterd.sim.checkers import InvariantError
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.promotable_clone import DB
@@ -34,6 +36,8 @@ class _Instance:
     name: InstanceName
     mark: str | None
     activation: int
+    may_miss_restart: bool
+    """An isolated node started it in a format whose report drops restart requests."""
 
     def __str__(self) -> str:
         return f"{self.name} on {self.node}"
@@ -74,7 +78,8 @@ class InstanceChecker:
 
     def restart_sent(self, request: Restart) -> None:
         """Note a request. Any later start fulfils it, also one without quorum."""
-        self._sent[request] = list(self._instances.values())
+        instances = self._instances.values()
+        self._sent[request] = [each for each in instances if not each.may_miss_restart]
 
     def committed(self, command: Command, state: Replicated) -> None:
         """Note a restart request, and the instances that the log may forget."""
@@ -127,6 +132,8 @@ class InstanceChecker:
                 name=start.instance,
                 mark=_mark_of(start),
                 activation=self._truth.activation(name, node),
+                may_miss_restart=start.run.startswith(ISOLATED_ID_PREFIX)
+                and self._state.format < MISSED_RESTART_FORMAT,
             )
 
     def _is_running(self, instance: _Instance) -> bool:

@@ -59,7 +59,14 @@ from clusterd.sim.promotable_clone import (
 )
 from clusterd.sim.rng import SeededRandom
 from clusterd.sim.tiebreaker import StorageKind
-from clusterd.state.formats import FORMAT, FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4
+from clusterd.state.formats import (
+    FORMAT,
+    FORMAT_1,
+    FORMAT_2,
+    FORMAT_3,
+    FORMAT_4,
+    FORMAT_5,
+)
 
 
 class Theme(Enum):
@@ -394,7 +401,7 @@ def _draw_format(rng: SeededRandom) -> int:
         return FORMAT_2
     if rng.chance(0.06):
         return FORMAT_3
-    return FORMAT_4 if rng.chance(0.08) else FORMAT
+    return rng.pick((FORMAT_4, FORMAT_5)) if rng.chance(0.08) else FORMAT
 
 
 def _with_drift(timing: Timing) -> Timing:

@@ -44,7 +44,7 @@ from clusterd.state.isolation import (
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
-_ID_PREFIX = "isolated@"
+ISOLATED_ID_PREFIX = "isolated@"
 """Starts the private operation IDs. A later daemon kills the runs that have an `@`."""
 _BAN_RETRY = 2.0
 _READMISSION_LEASES = 2
@@ -269,7 +269,7 @@ class Isolation:
         """Start a coordinator. The first only probes, which also renews attributes."""
         context = self._real()
         self._serial += 1
-        prefix = f"{_ID_PREFIX}{self._instance}.{self._serial}."
+        prefix = f"{ISOLATED_ID_PREFIX}{self._instance}.{self._serial}."
         self._coordinator = CoordinatorMachine(context.node, id_prefix=prefix)
         self._is_probing, self._plans = is_probing, {}
         return self._route(self._coordinator.lead(0, context.wall))
@@ -310,7 +310,7 @@ class Isolation:
 
     def take_result(self, result: OperationResult) -> bool:
         """Queue the result if it is of a private operation, and tell whether it is."""
-        if not result.operation_id.startswith(_ID_PREFIX):
+        if not result.operation_id.startswith(ISOLATED_ID_PREFIX):
             return False
         if self.state is None:
             self._stale.append(result)

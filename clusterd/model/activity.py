@@ -29,6 +29,33 @@ def may_be_active(history: NodeHistory) -> bool:
     return history.last is None or not proves_stopped(history.last)
 
 
+def has_only_failed(history: NodeHistory) -> bool:
+    """Tell whether the primitive has failed there without ever being seen running.
+
+    That is how a wrong parameter or a missing program shows.
+    """
+    failure, record = history.failure, history.protection
+    return (
+        failure is not None
+        and not failure.was_interrupted
+        and not shows_activity(failure)
+        and history.started is None
+        and history.last_start is None
+        and (record is None or record.has_never_run)
+    )
+
+
+def shows_activity(result: OperationResult) -> bool:
+    """Tell whether a result is evidence that the primitive runs there, or has run."""
+    if result.is_probe:
+        is_found = result.code is ExitCode.SUCCESS or result.is_degraded
+        is_found |= result.code in PROMOTED_CODES
+        return result.after_kill or (is_found and result.outcome is Outcome.DONE)
+    if result.operation == "stop":
+        return bool(result.leftovers)
+    return not result.is_failure and not result.was_interrupted
+
+
 def may_be_promoted(history: NodeHistory | None) -> bool:
     """Tell whether the instance may be promoted on the node of `history`.
 

@@ -164,3 +164,7 @@ from the promotion scores."""
 MISSED_RESTART_FORMAT = 6
 """A restart or reload that is requested while a node is isolated applies to what that
 node has started alone. Before, such a start counted as the restart, even if earlier."""
+BLOCKED_RESOURCE_FORMAT = 6
+"""A resource whose stop has failed, or whose probe has only returned an error, is taken
+out of the lease, and one that never ran is forgotten when it is removed. Before, it
+caused a reset or a fencing, and time released it."""

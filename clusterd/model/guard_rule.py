@@ -24,7 +24,7 @@ class GuardRule(StrEnum):
     UNKNOWN = "unknown"
     """Satisfy every class: kill it, and leave the watchdog unfed until it stops."""
     SUSPENDED = "suspended"
-    """Nothing: it is in maintenance."""
+    """Nothing: it is in maintenance, or blocked by a failure."""
 
 
 class ResetRule(StrEnum):

@@ -17,13 +17,15 @@ from clusterd.model.resource import Release
 
 
 class Suspension(Enum):
-    """Whether maintenance has taken a resource out of the lease."""
+    """Whether maintenance or a failure has taken a resource out of the lease."""
 
     NONE = "none"
     ACTIVE = "active"
     """The guard leaves the resource alone, and it is not started elsewhere."""
     ENDING = "ending"
     """The node was told to put it under the lease, and has not confirmed that."""
+    BLOCKED = "blocked"
+    """As ACTIVE, because its stop or its only probe has failed (log format 6)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -47,6 +49,13 @@ class Protection:
     stop_wait: float = 0.0
     """Seconds that the coordinator allows for that; at least `stop_within`."""
     suspension: Suspension = Suspension.NONE
+    has_never_run: bool = False
+    """No start has succeeded there, and no probe has found it (log format 6)."""
+
+    @property
+    def is_left_alone(self) -> bool:
+        """Whether the guard does nothing with the resource when the lease ends."""
+        return self.suspension in (Suspension.ACTIVE, Suspension.BLOCKED)
 
     @property
     def relies_on_known_processes(self) -> bool:

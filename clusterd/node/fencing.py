@@ -24,11 +24,12 @@ from clusterd.fencing.race import DEFAULT_DELAY, Race
 from clusterd.fencing.request import Origin, Request
 from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import preview_target, race_margin
+from clusterd.model.activity import has_only_failed
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import CONFIRMED_BY, FenceAction, Fencing, FencingState
 from clusterd.model.identity_cache import IdentityCache
-from clusterd.model.membership import Member, MemberState
+from clusterd.model.membership import DAEMON_STOPPED, Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
@@ -36,7 +37,12 @@ from clusterd.model.resource import Release
 from clusterd.node.power_on import unfinished_reboots
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
-from clusterd.state.held_resources import held_resources, release_bound, teardown_time
+from clusterd.state.held_resources import (
+    held_resources,
+    is_blocked,
+    release_bound,
+    teardown_time,
+)
 from clusterd.state.node_priority import node_priorities, preferred_survivor
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
@@ -360,6 +366,7 @@ class FencingDriver:
                 and not _ends_after_exit(member, release, context)
                 # It is in maintenance and would not be recovered elsewhere.
                 and not _is_suspended(context.state, member, name)
+                and not _only_waits(member, name, context)
             ]
             if not held or not self.can_fence(member.name, context.state):
                 continue
@@ -586,6 +593,19 @@ def _ends_after_exit(member: Member, release: Release, context: Context) -> bool
         and release in (Release.KERNEL, Release.PROCESS)
         and release_bound(context.state, member, release) is not None
     )
+
+
+def _only_waits(member: Member, name: ResourceName, context: Context) -> bool:
+    """Return whether a blocked resource is no reason to fence its lost node.
+
+    It is none if it has never run, or if an operator has stopped the daemon.
+    """
+    history = context.state.status.of(member.name, name)
+    if history is None or not is_blocked(history):
+        return False
+    is_exiting = context.membership.peers.get(member.name).is_exiting
+    has_exited = is_exiting or member.reason == DAEMON_STOPPED
+    return has_exited or has_only_failed(history)
 
 
 def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool:

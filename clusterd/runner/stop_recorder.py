@@ -11,8 +11,9 @@ _BRINGS_UP = ("start", "promote", "migrate_from", "reload-agent")
 _PROMOTED = (8, 9, 191)
 _ABSENT = {"monitor": (7,), "status": (1, 2, 3)}
 """Exit codes by which an OCF probe or an LSB status says that nothing runs."""
-_CANNOT_LOOK = (2, 5, 150)
-"""Bad arguments or not installed: an existing record stays, and none is created."""
+_FOUND = {"monitor": (0, 190, *_PROMOTED), "status": (0,)}
+"""Those by which it says that the resource runs. After an error, which shows neither,
+an existing record stays and none is created: a record can lead to a reset."""
 
 
 def before_run(records: StopRecords, request: Run) -> None:
@@ -37,7 +38,7 @@ def after_run(records: StopRecords, request: Run, result: Exited) -> None:
         is_enforced = result.evidence == "kernel" and not _needs_record(request)
         if result.status in _ABSENT[action] or is_enforced:
             records.remove(request.instance)
-        elif result.errno is None and result.status not in _CANNOT_LOOK:
+        elif result.status in _FOUND[action]:
             records.write(_record(request, is_promoted=result.status in _PROMOTED))
 
 

@@ -61,6 +61,7 @@ ProblemKind = Literal[
     "watchdog-unusable",
     "watchdog-virtual",
     "self-reset-unusable",
+    "reset-expected",
     "resource-not-running",
     "resource-failed",
     "resource-on-lost-node",

@@ -106,7 +106,7 @@ def _outlasts_lease(state: Replicated, node: NodeName, name: ResourceName) -> bo
 
 def _rule(history: NodeHistory, protection: Protection) -> GuardRule:
     """Return a rule that also satisfies any class the log may hold before we see it."""
-    if protection.suspension is Suspension.ACTIVE:
+    if protection.is_left_alone:
         return GuardRule.SUSPENDED
     configured = protection.configured
     if protection.is_explicit or configured is Release.FENCE:
@@ -184,9 +184,28 @@ def resets_itself(state: Replicated, member: Member) -> bool:
 
 
 def effective_watchdog(state: Replicated, member: Member) -> float:
-    """Return the member's watchdog timeout if it covers all its resources, or 0."""
+    """Return the member's watchdog timeout if it covers all its resources, or 0.
+
+    A blocked resource causes no reset, but ends with one that is certain to come.
+    """
     watchdog = trusted_watchdog(state, member)
-    return 0.0 if not watchdog or unleased_resources(state, member.name) else watchdog
+    if not watchdog or not (unleased := unleased_resources(state, member.name)):
+        return watchdog
+    is_covered = all(is_blocked(state.status.of(member.name, e)) for e in unleased)
+    is_certain = any(
+        record.configured is Release.FENCE
+        and record.suspension is Suspension.NONE
+        and not record.awaits
+        for each in state.status.histories_on(member.name)
+        if (record := each.protection) is not None
+    )
+    return watchdog if is_covered and is_certain else 0.0
+
+
+def is_blocked(history: NodeHistory | None) -> bool:
+    """Tell whether a failure has taken the resource out of the lease."""
+    record = None if history is None else history.protection
+    return record is not None and record.suspension is Suspension.BLOCKED
 
 
 def trusted_watchdog(state: Replicated, member: Member) -> float:

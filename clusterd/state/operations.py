@@ -151,7 +151,7 @@ def _add_pending(state: Replicated, operation: Operation) -> Replicated:
             old,
             instance=operation.instance,
             pending=(*old.pending, operation),
-            protection=after_dispatch(state, old.protection, operation),
+            protection=after_dispatch(state, old, operation),
         )
         if operation.operation in CHANGES:
             # The executor cancels recurring operations before any change.

@@ -4,19 +4,26 @@ A start or probe opens it, the result brings the evidence, and a stop removes it
 its class, its stop timeouts or its maintenance changes, the coordinator orders a probe
 (`verifications`), so every change is confirmed by the node. Logs of format 1 have no
 such records: there the class is the one in the operation.
+
+Maintenance, and a failure that blocks the resource, take it out of the lease: the guard
+leaves it alone, and time does not release it. A probe puts it under the lease again.
 """
 
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusterd.model.activity import may_be_active
+from clusterd.model.activity import has_only_failed, may_be_active, shows_activity
 from clusterd.model.exclusive import activating_operation, release_setting
-from clusterd.model.format_changes import MONITOR_EVIDENCE_FORMAT
+from clusterd.model.format_changes import (
+    BLOCKED_RESOURCE_FORMAT,
+    MONITOR_EVIDENCE_FORMAT,
+)
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
+from clusterd.model.reset_rule import ignores_failed_stop, reset_rule
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory, Operation, history_key
@@ -39,9 +46,10 @@ _START_ONLY_META = (
 
 
 def after_dispatch(
-    state: Replicated, old: Protection | None, operation: Operation
+    state: Replicated, history: NodeHistory, operation: Operation
 ) -> Protection | None:
-    """Return the record after `operation` has been dispatched."""
+    """Return the record of `history` after `operation` has been dispatched."""
+    old = history.protection
     if state.format < FORMAT_2 or not operation.finds_evidence:
         return old
     if not operation.exclusive:
@@ -55,6 +63,7 @@ def after_dispatch(
         suspension = Suspension.ACTIVE
     elif old is not None and old.suspension is not Suspension.NONE:
         suspension = Suspension.ENDING
+    is_first = history.started is None and state.format >= BLOCKED_RESOURCE_FORMAT
     return Protection(
         release=release if old is None else most_cautious(old.release, release),
         configured=configured,
@@ -63,6 +72,7 @@ def after_dispatch(
         stop_within=within,
         stop_wait=within if old is None else max(old.stop_wait, within),
         suspension=suspension,
+        has_never_run=is_first if old is None else old.has_never_run,
     )
 
 
@@ -71,6 +81,8 @@ def after_result(history: NodeHistory, result: OperationResult) -> Protection | 
     old = history.protection
     if old is None or not may_be_active(history):
         return None
+    if old.has_never_run and shows_activity(result):
+        old = replace(old, has_never_run=False)
     if old.awaits != result.operation_id:
         return old
     has_failed = result.outcome is not Outcome.DONE or history.failure is not None
@@ -89,6 +101,47 @@ def after_result(history: NodeHistory, result: OperationResult) -> Protection | 
         stop_wait=old.stop_within,
         suspension=Suspension.NONE if is_ending else old.suspension,
     )
+
+
+def suspend_if_blocked(state: Replicated, history: NodeHistory) -> NodeHistory:
+    """Take a resource out of the lease if the result just applied has blocked it.
+
+    Its successor waits for proof in any case, so a reset would gain nothing.
+    """
+    record, member = history.protection, state.member(history.node)
+    if (
+        state.format < BLOCKED_RESOURCE_FORMAT
+        or record is None
+        or record.is_left_alone
+        or member is None
+        or member.state is not MemberState.ONLINE
+        or not _is_blocked(state, history, record)
+    ):
+        return history
+    return replace(history, protection=replace(record, suspension=Suspension.BLOCKED))
+
+
+def _is_blocked(state: Replicated, history: NodeHistory, record: Protection) -> bool:
+    """Tell whether neither a stop nor a kill can be relied on to end the resource."""
+    failure, name = history.failure, history_name(history.instance)
+    if failure is None or failure.was_interrupted or _is_changing(history):
+        return False
+    primitive = state.configuration.primitive(name)
+    if primitive is not None and ignores_failed_stop(state.configuration, primitive):
+        return False
+    is_stop = failure.operation == "stop"
+    if has_only_failed(history):
+        return is_stop or failure.is_probe
+    return (
+        is_stop
+        and record.release in (Release.STOP, Release.FENCE)
+        and bool(reset_rule(state.configuration, name, history))
+    )
+
+
+def _is_changing(history: NodeHistory) -> bool:
+    """Tell whether a pending operation may yet bring the resource up, or find it."""
+    return any(e.operation not in ("stop", "notify") for e in history.pending)
 
 
 def after_monitor(
@@ -154,7 +207,7 @@ def suspend_for_maintenance(state: Replicated) -> Replicated:
         key: replace(each, protection=replace(old, suspension=Suspension.ACTIVE))
         for key, each in state.status.history.items()
         if (old := each.protection) is not None
-        and old.suspension is not Suspension.ACTIVE
+        and not old.is_left_alone
         and each.node in online
         # A runner that reports no evidence cannot put it under the lease again.
         and (old.evidence is not None or old.awaits)
@@ -263,7 +316,7 @@ def with_settings_in_force(state: Replicated) -> Replicated:
             evidence=None if old is None else old.evidence,
             evidence_detail="" if old is None else old.detail,
         )
-        history = replace(history, protection=after_dispatch(state, old, probe))
+        history = replace(history, protection=after_dispatch(state, history, probe))
         histories[key] = replace(history, protection=after_result(history, result))
     return replace(state, status=replace(state.status, history=histories))
 

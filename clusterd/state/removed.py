@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from clusterd.model.activity import may_be_active
+from clusterd.model.activity import has_only_failed, may_be_active
 from clusterd.model.configuration import Configuration
-from clusterd.model.format_changes import PRUNING_FORMAT
+from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT, PRUNING_FORMAT
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.removed import RemovedPrimitive
@@ -40,7 +40,7 @@ def remember_removed(state: Replicated, old: Configuration) -> Replicated:
 
 
 def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
-    """Drop those of these histories whose primitive is removed and known to be stopped.
+    """Drop those of these histories whose primitive is removed and needs no stop.
 
     Their fail counts and abandoned attributes go too.
     """
@@ -50,7 +50,8 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
         for key in (keys if state.format >= PRUNING_FORMAT else ())
         if (each := status.history.get(key)) is not None
         and configuration.top_of(history_name(each.instance)) is None
-        and not (may_be_active(each) or each.pending or each.recurring)
+        and not (each.pending or each.recurring)
+        and (not may_be_active(each) or _has_never_run(state, each))
     }
     if not gone:
         return state
@@ -62,6 +63,17 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
     history = {key: each for key, each in status.history.items() if key not in gone}
     status = replace(status, history=history, fail_counts=counts)
     return drop_abandoned_attributes(replace(state, status=status))
+
+
+def _has_never_run(state: Replicated, history: NodeHistory) -> bool:
+    """Tell whether it has only failed, and no failed start still lacks its stop."""
+    failure = history.failure
+    return (
+        state.format >= BLOCKED_RESOURCE_FORMAT
+        and failure is not None
+        and (failure.is_probe or failure.operation == "stop")
+        and has_only_failed(history)
+    )
 
 
 def removed_histories(state: Replicated) -> Iterator[NodeHistory]:

@@ -26,6 +26,7 @@ from clusterd.state.documents import (
 )
 from clusterd.state.held_resources import (
     held_resources,
+    is_blocked,
     leased_resources,
     unleased_resources,
 )
@@ -76,7 +77,7 @@ from clusterd.views.recoveries import is_unusable_node
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
-from clusterd.views.self_reset import self_reset_problems
+from clusterd.views.self_reset import expected_resets, self_reset_problems
 from clusterd.views.stops import ignored_stop_problems, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -139,7 +140,7 @@ def problems(
         clone = state.configuration.top_of(ResourceName(each["what"]))
         found.append(marked(each, is_planned=bool(clone and work.awaits_scores(clone))))
     found += watchdog_problems(state, protection)
-    found += self_reset_problems(state, protection)
+    found += [*self_reset_problems(state, protection), *expected_resets(state)]
     found += fencing_problems(state)
     found += [*balancer_problems(state, resources, work), *disk_problems(state)]
     found += finding_problems(state, local)
@@ -260,7 +261,11 @@ def _lease_ended(state: Replicated, local: LocalView) -> str:
         done = "the node could not stop all resources that must not run twice"
     else:
         done = "the node has stopped the resources that must not run twice"
-    kept = ", ".join(sorted(unleased_resources(state, local.node)))
+    kept = ", ".join(
+        name
+        for name in sorted(unleased_resources(state, local.node))
+        if not is_blocked(state.status.of(local.node, name))
+    )
     if kept and not leased_resources(state, local.node):
         return (
             f"{local.node} lost its lease (permission to run resources); still running"

@@ -1,13 +1,17 @@
-"""Say on which nodes no reset follows a failed stop of class `stop`, and why."""
+"""Say which nodes will reset themselves, and which cannot after a failed stop."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from clusterd.model.format_changes import SELF_RESET_FORMAT
+from clusterd.model.backoff import has_failed_stop
+from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT, SELF_RESET_FORMAT
+from clusterd.model.guard_rule import GuardRule
 from clusterd.model.membership import Member, MemberState, ResetAbility
-from clusterd.model.names import ResourceName
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.reset_rule import reset_rule
+from clusterd.model.status import NodeHistory
 from clusterd.state.documents import ProblemDocument, ProtectionDocument
-from clusterd.state.held_resources import is_self_reset_on, resets_itself
+from clusterd.state.held_resources import guard_rules, is_self_reset_on, resets_itself
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -90,3 +94,48 @@ def self_reset_problems(
         text = f"{abbreviate(names)} can run twice if a stop fails without quorum"
         cause, hint = reset_obstacle(state, hosts)
         yield problem("self-reset-unusable", "warning", "self-reset", text, cause, hint)
+
+
+def expected_resets(state: Replicated) -> Iterator[ProblemDocument]:
+    """Report each node that a failed stop will reset when its lease ends."""
+    failed = filter(has_failed_stop, state.status.history.values())
+    for node in dict.fromkeys(each.node for each in failed):
+        member = state.member(node)
+        if member is None or member.state is not MemberState.ONLINE:
+            continue
+        names = [
+            name
+            for name, rule in guard_rules(state, node).items()
+            if (history := state.status.of(node, name)) is not None
+            and has_failed_stop(history)
+            and _resets_for(state, member, history, rule)
+        ]
+        if not names:
+            continue
+        hint = f"make the stop succeed before you stop clusterd on {node}"
+        if state.format < BLOCKED_RESOURCE_FORMAT:
+            hint += ", or run `clusterctl cluster upgrade finalize`"
+        text = f"{node} will reset itself if it loses quorum or its daemon stops"
+        cause = f"the stop of {abbreviate(names)} has failed there"
+        found = problem("reset-expected", "warning", node, text, cause, hint)
+        yield {**found, "hosts": [node]}
+
+
+def _resets_for(
+    state: Replicated, member: Member, history: NodeHistory, rule: GuardRule
+) -> bool:
+    """Tell whether the member resets if the guard cannot stop this resource either."""
+    must_stop = rule in (GuardRule.STOP, GuardRule.UNKNOWN)
+    if member.watchdog:
+        has_survivor = rule is GuardRule.PROCESS and _has_leftovers(history)
+        return must_stop or has_survivor or rule is GuardRule.FENCE
+    name = history_name(history.instance)
+    return (
+        must_stop
+        and resets_itself(state, member)
+        and bool(reset_rule(state.configuration, name, history))
+    )
+
+
+def _has_leftovers(history: NodeHistory) -> bool:
+    return history.failure is not None and bool(history.failure.leftovers)

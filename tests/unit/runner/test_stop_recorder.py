@@ -48,7 +48,8 @@ def test_role_follows_promote_and_demote(records):
 
 @pytest.mark.parametrize(
     ("status", "new", "known"),
-    [(0, True, True), (1, True, True), (5, False, True), (7, False, False)],
+    [(0, True, True), (9, True, True), (7, False, False)]
+    + [(error, False, True) for error in (1, 5, 6, None)],
 )
 def test_probe_removes_a_record_only_if_the_resource_is_stopped(
     records, status, new, known

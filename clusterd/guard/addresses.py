@@ -7,6 +7,9 @@ address is deleted before its elements are, so it is never present and unguarded
 An address is *expected* while a third-party agent may add or remove it. The filter has
 it before any interface does, and keeps it after the lease in case the agent is late.
 
+After the lease, an address that a stop needs is *kept*: the filter cuts it off from the
+network, but it stays on its interface, and this host can still reach it.
+
 A resource owns its address on one interface. Copies on other interfaces are the host's,
 except that each copy of a link-local address can have its own resource. Addresses are
 therefore identified by their `address_key`.
@@ -41,6 +44,8 @@ _ATTEMPTS = 3
 _ADDRESSES_PER_SLACK, _SLACK_MAX = 250, 2
 """Behind a filter, lifetimes get an extra second per so many addresses, up to a limit.
 Setting one takes the kernel longer the more there are, so they take turns."""
+_KEEP_MARGIN = 0.5
+"""Seconds by which lifetimes outlast the lease, so that the guard can keep them."""
 _IDLE_SWEEP = 5.0
 """Seconds between removals of stale filter elements while no address is held."""
 
@@ -87,6 +92,15 @@ class Filter(Protocol):
     ) -> bool:
         """Add or update these elements; False when the tables are gone."""
 
+    def cut_off(
+        self,
+        ips: Collection[str],
+        pinned: Collection[str],
+        kept: Collection[str],
+        seconds: float,
+    ) -> bool:
+        """Drop all packets but local ones of `kept`; False when the tables are gone."""
+
     def withdraw(self, ips: Collection[str]) -> None:
         """Remove these elements."""
 
@@ -121,6 +135,8 @@ class LeasedAddresses:
         self._silenced: set[str] = set()
         """Removed IPv6 addresses, to list them again after a firewall's flush."""
         self._next_sweep = 0.0
+        self._margin = 0.0
+        self._kept: set[str] = set()
 
     @property
     def held(self) -> tuple[Hold, ...]:
@@ -287,21 +303,25 @@ class LeasedAddresses:
         last = until - 1.0
         return last if self._filter is None and self._clock() < last else None
 
-    def release_all(self) -> tuple[Hold, ...]:
+    def prepare_to_keep(self, *, is_needed: bool) -> None:
+        """Say whether `release_all` may be asked to keep an address."""
+        self._margin = _KEEP_MARGIN if is_needed and self._filter is not None else 0.0
+
+    def release_all(self, needed: Mapping[str, float] = {}) -> tuple[Hold, ...]:
         """Remove every address; return those that the kernel refused to remove.
 
-        They are still held, and the next call tries again.
+        They are still held, and the next call tries again. So are those of the `needed`
+        instances, which are only cut off, at most until the given times.
         """
         if not self._held and not self._expected:
             return ()
-        if self._filter is not None:
-            with suppress(OSError):  # One request blocks the traffic of all addresses.
-                self._filter.renew(self._timed(), 0.0, self._expected)
+        kept = self._kept = self._cut_off(needed)
+        ending = [each for each in self.held if each.address.key not in kept]
         if self._host:
-            self._host.before_removal(self._held)
+            self._host.before_removal(self._held.keys() - kept)
         stuck, gone = [], []
         # Newest first: removing a primary makes the kernel rework all its secondaries.
-        for each in reversed(self.held):
+        for each in reversed(ending):
             try:
                 self._addresses.delete(each.address)
                 gone.append(each)
@@ -341,6 +361,35 @@ class LeasedAddresses:
         if remaining < 1.0 or key in self._expected:
             return 0
         return self._lifetime(remaining)
+
+    def _cut_off(self, needed: Mapping[str, float]) -> set[str]:
+        """Block the traffic of all addresses in one request; return those to keep."""
+        if self._filter is None:
+            return set()
+        now = self._clock()
+        kept = {
+            key: needed[each.resource] - now
+            for key, each in (self._held.items() if needed else ())
+            if each.resource in needed
+            and key not in self._expected
+            and not split_key(key)[1]
+        }
+        others = [key for key in self._timed() if key not in kept]
+        seconds = max(kept.values(), default=0.0)
+        try:
+            if not self._filter.cut_off(others, self._expected, kept, seconds):
+                if not kept:
+                    return set()
+                self._install(now)
+                if not self._filter.cut_off(others, self._expected, kept, seconds):
+                    return set()
+            for key in kept.keys() - self._kept:  # In case this process ends.
+                lifetime = max(1, math.floor(kept[key]))
+                self._addresses.put(self._held[key].address, valid=lifetime)
+                self._expiry.pop(key, None)
+        except OSError:
+            return set()
+        return set(kept)
 
     def _release(self, key: str, nic: str) -> None:
         held = self._held.get(key)
@@ -462,7 +511,8 @@ class LeasedAddresses:
     def _extend(self, held: Hold, until: float) -> bool:
         """Extend the lifetime of an address if needed; False if that fails."""
         expiry = self._expiry.get(held.address.key, 0.0)
-        if self._filter is not None and until <= expiry < until + 1.0 + self._slack:
+        excess = expiry - until - self._margin
+        if self._filter is not None and 0.0 <= excess < 1.0 + self._slack:
             return True  # The last extension already covers this renewal.
         try:
             if self._clock() < until:
@@ -478,7 +528,7 @@ class LeasedAddresses:
             slack = len(self._expiry) % (slack + 1)  # Spread the first extensions.
         for _ in range(_ATTEMPTS):
             started = self._clock()
-            valid = self._lifetime(until - started) + slack
+            valid = self._lifetime(until + self._margin - started) + slack
             self._addresses.put(address, valid=valid)
             now = self._clock()
             if now - started < _MAX_REQUEST_TIME:

@@ -91,8 +91,14 @@ class AddressHolder(Protocol):
     def final_renewal_time(self, until: float) -> float | None:
         """Return when lifetimes must be renewed once more."""
 
-    def release_all(self) -> tuple[Hold, ...]:
-        """Remove every address; return those that could not be removed."""
+    def prepare_to_keep(self, *, is_needed: bool) -> None:
+        """Say whether `release_all` may be asked to keep an address."""
+
+    def release_all(self, needed: Mapping[str, float] = {}) -> tuple[Hold, ...]:
+        """Remove every address; return those that could not be removed.
+
+        Those of the `needed` instances are only cut off, at most until the given times.
+        """
 
 
 @dataclass(slots=True)
@@ -153,6 +159,8 @@ class LeaseEnforcer:
         self._is_release_reported = True
         """Whether `released` was sent since a release was last requested."""
         self._stuck_addresses: Sequence[str] = ()
+        self._needed: Mapping[str, float] = {}
+        """What `release_all` was last told to keep."""
         self._reported_stuck: Sequence[str] = ()
         self._retry_at = 0.0
         self._is_waiver_requested = False
@@ -166,6 +174,7 @@ class LeaseEnforcer:
         self._in_force = state.lease.session > state.forfeited
         self._leased = state.lease.exclusive if self._in_force else {}
         self._needs_reset = state.needs_reset
+        self._prepare_to_keep()
         self._addresses.adopt(state.held, state.expected, self._until)
         if state.unreleased is not None and not self._in_force:
             self._release_resources(state.unreleased)
@@ -189,7 +198,8 @@ class LeaseEnforcer:
         if self._in_force:
             self._check_lease(now)
         elif (due := self.deadline()) is not None and now >= due:
-            if self._stuck_addresses and now >= self._retry_at:
+            # A firewall's flush may have removed the filter of a needed address.
+            if (self._stuck_addresses or self._needed) and now >= self._retry_at:
                 self._remove_addresses()
             self._advance()
 
@@ -338,6 +348,7 @@ class LeaseEnforcer:
             changed = True
         if changed:
             self._suspend()
+            self._prepare_to_keep()
         self._renew_kernel_timers()
         self._try_save(self._save_deadline)
         if changed or lease.waiver is not before.waiver:
@@ -394,6 +405,10 @@ class LeaseEnforcer:
         if suspended := {n for n in names if rules.get(n) == GuardRule.SUSPENDED}:
             self._addresses.suspend(suspended)
             self._try_save(self._save_state)
+
+    def _prepare_to_keep(self) -> None:
+        steps = self._lease.stops.values()
+        self._addresses.prepare_to_keep(is_needed=any(e.deferral for e in steps))
 
     def _renew_kernel_timers(self) -> None:
         """Extend the kernel's timers; end the session if that finished too late."""
@@ -471,8 +486,7 @@ class LeaseEnforcer:
         self._release_resources(_to_unreleased(lease, ended))
 
     def _release_resources(self, left: Unreleased) -> None:
-        """Remove the addresses, then kill and stop these resources."""
-        self._remove_addresses()
+        """Cut off the addresses, then kill and stop these resources."""
         if self._release is None:
             has_watchdog = bool(self.watchdog)
             self._release = SessionRelease(
@@ -482,6 +496,7 @@ class LeaseEnforcer:
                 clock_lag=self._clock_lag,
             )
         self._release.add(left, self._addresses.expected.values(), self._clock())
+        self._remove_addresses()
         self._release.waive_reset(left.waiver)
         self._is_release_reported = self._is_waiver_requested = False
         self._advance()
@@ -489,7 +504,10 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
 
     def _remove_addresses(self) -> None:
-        self._stuck_addresses = [e.resource for e in self._addresses.release_all()]
+        assert self._release is not None, "a release is in progress"
+        self._needed = self._release.needed
+        stuck = self._addresses.release_all(self._needed)
+        self._stuck_addresses = [each.resource for each in stuck]
         self._retry_at = self._clock() + KILL_RETRY_INTERVAL
 
     def _advance(self) -> None:
@@ -497,6 +515,8 @@ class LeaseEnforcer:
         release = self._release
         assert release is not None, "a release is in progress"
         release.advance(self._clock())
+        if release.needed.keys() != self._needed.keys():
+            self._remove_addresses()
         if release.needs_reset and not self._needs_reset:
             self._needs_reset = True
             self._try_save(self._save_state)

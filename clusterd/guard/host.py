@@ -1,6 +1,7 @@
 """Carry out self-fencing on the real host: kill processes and run the agents' stops."""
 
 import os
+import signal
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import closing, suppress
@@ -55,6 +56,10 @@ class LocalHost:
         """Return the version of the stop record of each resource that has one."""
         return self._records.versions(resources)
 
+    def stop_errors(self, resources: Iterable[str]) -> Mapping[str, str]:
+        """Return the last error of each of these whose stop has failed."""
+        return self._records.errors(resources)
+
     def start_teardown(self, steps: Mapping[str, StopStep], start: float) -> None:
         """Start the process that runs the agents' `stop`. Raises OSError."""
         module = "clusterd.runner.teardown"
@@ -67,7 +72,7 @@ class LocalHost:
                 {**os.environ, "CLUSTERD_TEARDOWN": "1"},
                 file_actions=[(os.POSIX_SPAWN_DUP2, job.fileno(), 0)],
                 setsid=True,
-                setsigmask=(),
+                setsigmask=(signal.SIGUSR1,),  # Until it has its handler.
                 scheduler=(os.SCHED_OTHER, os.sched_param(0)),
             )
 
@@ -76,6 +81,11 @@ class LocalHost:
         if self._teardown is not None and os.waitpid(self._teardown, os.WNOHANG)[0]:
             self._teardown = None
         return self._teardown is not None
+
+    def announce_connection(self) -> None:
+        """Tell the teardown that the majority responds again."""
+        if self._teardown is not None:  # It has not been reaped, so the ID is its own.
+            os.kill(self._teardown, signal.SIGUSR1)
 
     def ends_by_force(self, instance: str) -> bool:
         """Return whether the node has found nothing of it that `kill` leaves."""
@@ -86,4 +96,4 @@ class LocalHost:
 
     def reset(self, resources: Sequence[str]) -> None:
         """Reset the host because these have not stopped. Raises OSError."""
-        reset_host(self._socket, resources, reboot)
+        reset_host(self._socket, resources, self._records.errors(resources), reboot)

@@ -1,8 +1,9 @@
 """Decide how to stop or kill each resource when the node self-fences; no I/O.
 
 Force comes first and depends on nothing: instances of class `process` are killed at
-once. The teardown process then stops every resource through its agent. Class `stop` is
-killed when its time limit has passed, or at the latest when the teardown has ended.
+once, unless the stop of a dependent needs them. The teardown process then stops every
+resource through its agent. The others are killed when their time limit or deferral has
+passed, or at the latest when the teardown has ended.
 The watchdog is starved while something may be left that should be gone. Without a
 watchdog, the guard resets the host itself (docs/decisions/guard-resets-its-host.md).
 """
@@ -11,7 +12,13 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
-from clusterd.model.guard_rule import GuardRule, ResetRule, ResetWaiver, StopStep
+from clusterd.model.guard_rule import (
+    STOP_RETRY_INTERVAL,
+    GuardRule,
+    ResetRule,
+    ResetWaiver,
+    StopStep,
+)
 from clusterd.netlink.addresses import Address
 from clusterd.safety.timing import BOUNDS
 
@@ -19,8 +26,6 @@ POLL_INTERVAL = 0.02
 """Seconds between two checks for killed processes and for the end of the teardown."""
 KILL_RETRY_INTERVAL = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
-STOP_RETRY_INTERVAL = 2.0
-"""Seconds until a failed stop that would cause a reset is tried again."""
 RESET_NOTICE = 2.0
 """Seconds before a reset at which the daemon is asked to get a waiver."""
 TEARDOWN_MARGIN = 10.0
@@ -48,11 +53,17 @@ class Host(Protocol):
     def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
         """Return the version of the stop record of each resource that has one."""
 
+    def stop_errors(self, resources: Iterable[str]) -> Mapping[str, str]:
+        """Return the last error of each of these whose stop has failed."""
+
     def start_teardown(self, steps: Mapping[str, StopStep], start: float) -> None:
         """Start stopping these, with time limits from `start`. Raises OSError."""
 
     def is_tearing_down(self) -> bool:
         """Return whether the teardown is still running."""
+
+    def announce_connection(self) -> None:
+        """Tell the teardown that the majority responds again."""
 
     def ends_by_force(self, instance: str) -> bool:
         """Return whether the node has found nothing of it that `kill` leaves."""
@@ -96,7 +107,11 @@ class SessionRelease:
         """Instances to be killed, and when that was first tried."""
         self._kill_at = 0.0
         self._spared: set[str] = set()
-        """Instances of class `stop` that are not being killed yet."""
+        """Instances of class `stop`, or with a deferral, that are not killed yet."""
+        self._needed: set[str] = set()
+        """Instances whose addresses the stops may still need."""
+        self._is_connection_announced = False
+        self._has_stop_error = False
         self._unstopped: Mapping[str, int] = {}
         self._attempted: Mapping[str, int] = {}
         self._is_stopping = False
@@ -127,11 +142,16 @@ class SessionRelease:
             waiver=known.waiver,
         )
         self._add_reset_rules(left.stops, now)
+        self._shorten_deferrals(left.stops)
         rules = self.unreleased.exclusive
         self._rules = {_resource(name): rule for name, rule in rules.items()}
+        self._needed |= named.keys()
+        self._needed = {name for name in self._needed if now < self._deferred_to(name)}
+        killed = {n for n, r in named.items() if r in _KILLED or rules[n] in _KILLED}
         self._spared |= {name for name in named if rules[name] == GuardRule.STOP}
-        killed = (n for n, r in named.items() if r in _KILLED or rules[n] in _KILLED)
-        self._kill_soon((*killed, *agents), now)
+        self._spared |= killed & self._needed
+        killed -= self._needed
+        self._kill_soon((*(name for name in named if name in killed), *agents), now)
 
     def waive_reset(self, waiver: ResetWaiver) -> None:
         """Replace the waiver, unless that is final."""
@@ -141,9 +161,10 @@ class SessionRelease:
     def advance(self, now: float) -> None:
         """Kill, start the teardown, retry or reset, as far as each is due."""
         self._now = now
-        self._kill_soon([n for n in self._spared if now >= self._limit(n)], now)
+        self._kill_soon([n for n in self._spared if now >= self._kill_time(n)], now)
         self._kill(now)
         self._tear_down(now)
+        self._update_needed(now)
         if self._spared and not self._is_stopping:
             self._kill_soon(sorted(self._spared), now)
             self._kill(now)
@@ -162,6 +183,11 @@ class SessionRelease:
     def is_done(self) -> bool:
         """Whether this guard has nothing left to kill or stop."""
         return self.deadline() is None
+
+    @property
+    def needed(self) -> dict[str, float]:
+        """The instances whose addresses are to be kept, and until when at most."""
+        return {name: self._deferred_to(name) for name in self._needed}
 
     @property
     def survivors(self) -> list[str]:
@@ -188,10 +214,36 @@ class SessionRelease:
     @property
     def wants_waiver(self) -> bool:
         """Whether a stop has failed or is late, so that a reset is to be expected."""
-        return any(
+        return self._has_stop_error or any(
             name in self.failed_stops or self._now >= at - RESET_NOTICE
             for name, at in self._reset_times().items()
         )
+
+    def _shorten_deferrals(self, steps: Mapping[str, StopStep]) -> None:
+        """Follow a later message that ends a deferral: the wait for it may end too."""
+        known = self.unreleased.stops
+        if shorter := {
+            name: replace(known[name], deferral=step.deferral)
+            for name, step in steps.items()
+            if step.deferral < known[name].deferral
+        }:
+            self.unreleased = replace(self.unreleased, stops={**known, **shorter})
+
+    def _update_needed(self, now: float) -> None:
+        """Give up each address once its dependents and its own agent have stopped."""
+        if not self._needed:
+            return
+        levels = [self._step(name).level for name in self._unstopped]
+        lowest = min(levels, default=_NEVER) if self._is_stopping else _NEVER
+        self._needed = {
+            name
+            for name in self._needed
+            if now < self._deferred_to(name)
+            and (lowest < self._step(name).level or self._is_being_stopped(name))
+        }
+
+    def _is_being_stopped(self, instance: str) -> bool:
+        return self._is_stopping and _resource(instance) in self._unstopped
 
     def _add_reset_rules(self, steps: Mapping[str, StopStep], now: float) -> None:
         """Record the resources that can cause a reset.
@@ -242,10 +294,24 @@ class SessionRelease:
     def _step(self, name: str) -> StopStep:
         return self.unreleased.stops.get(_resource(name), StopStep())
 
+    @property
+    def _start(self) -> float:
+        """When the time limits begin; a slewed clock does not extend them."""
+        lag = max(0.0, self._clock_lag() - self._first_lag)
+        return self.unreleased.ended - lag + BOUNDS.stop_startup
+
     def _limit(self, name: str) -> float:
-        """Return when the stop must be over; a slewed clock does not extend that."""
-        start = self.unreleased.ended - max(0.0, self._clock_lag() - self._first_lag)
-        return start + BOUNDS.stop_startup + self._step(name).within
+        """Return when the stop must be over."""
+        return self._start + self._step(name).within
+
+    def _deferred_to(self, name: str) -> float:
+        """Return until when the stops of its dependents may need a resource."""
+        deferral = self._step(name).deferral
+        return self._start + deferral if deferral else -_NEVER
+
+    def _kill_time(self, instance: str) -> float:
+        is_stop = self.unreleased.exclusive[instance] == GuardRule.STOP
+        return self._limit(instance) if is_stop else self._deferred_to(instance)
 
     def _kill_soon(self, instances: Collection[str], now: float) -> None:
         for name in instances:
@@ -266,6 +332,7 @@ class SessionRelease:
         self._is_stopping = self._host.is_tearing_down() and now < self._give_up_at
         self._unstopped = self._host.unstopped(self._rules)
         if self._is_stopping:
+            self._follow_repeated_stops()
             return
         is_new = any(self._attempted.get(n) != v for n, v in self._unstopped.items())
         if is_new or (self._unstopped and now >= self._retry_at):
@@ -275,6 +342,19 @@ class SessionRelease:
                 return
         self.failed_stops = list(self._unstopped)
         self._has_failed = any(self._rules[n] in _MUST_STOP for n in self._unstopped)
+
+    def _follow_repeated_stops(self) -> None:
+        """Notice a failure that the teardown keeps repeating, and end that in time."""
+        repeated = [e for e in self._unstopped if self._step(e).has_prerequisites]
+        if not repeated:
+            return
+        if self.unreleased.waiver is ResetWaiver.FINAL:
+            if not self._is_connection_announced:
+                self._is_connection_announced = True
+                self._host.announce_connection()
+        elif not self._has_stop_error:
+            resetting = self._reset_times().keys() & repeated
+            self._has_stop_error = bool(self._host.stop_errors(resetting))
 
     def _schedule_retry(self, now: float) -> None:
         if self._is_stopping:
@@ -292,13 +372,13 @@ class SessionRelease:
         remains before a resource that it depends on must begin to stop.
         """
         step = self._step(name)
-        if self._rules[name] != GuardRule.PROCESS:
+        if self._rules[name] != GuardRule.PROCESS or step.deferral:
             return replace(step, level=2 * step.level)
         delay = min(CLEANUP_DELAY_MAX, step.stop_timeout / 2)
         return replace(step, level=2 * step.level + 1, within=step.within + delay)
 
     def _start_teardown(self, now: float) -> bool:
-        self._attempted = self._unstopped
+        self._attempted, self._is_connection_announced = self._unstopped, False
         steps = {name: self._teardown_step(name) for name in self._unstopped}
         # Each stop may be tried twice. A teardown that takes longer is itself stuck.
         longest = max(max(e.within, e.stop_timeout) for e in steps.values())

@@ -75,6 +75,7 @@ class Lease:
     ignores it.
 
     A guard that does not announce `can_reset` ignores `waiver` and `StopStep.reset`.
+    One before 0.6.0 ignores `StopStep.deferral`, and so releases sooner than it must.
     """
 
     until: float
@@ -232,16 +233,15 @@ def has_same_resources(one: Lease, other: Lease) -> bool:
 
 def stops_object(stops: Mapping[str, StopStep]) -> JsonObject:
     """Return the JSON object that `parse_stops` reads as `stops`."""
-    return {
-        name: [
-            each.level,
-            each.stop_timeout,
-            each.demote_timeout,
-            each.within,
-            *([each.reset] if each.reset else []),
-        ]
-        for name, each in stops.items()
-    }
+    return {name: _step_fields(each) for name, each in stops.items()}
+
+
+def _step_fields(step: StopStep) -> list[object]:
+    """Return the fields of a step, without the optional ones that are unset."""
+    optional = [step.reset, step.deferral, step.has_prerequisites]
+    while optional and not optional[-1]:
+        optional.pop()
+    return [step.level, step.stop_timeout, step.demote_timeout, step.within, *optional]
 
 
 def parse_stops(found: object) -> dict[str, StopStep]:
@@ -259,6 +259,8 @@ def parse_stops(found: object) -> dict[str, StopStep]:
             demote_timeout=_parse_seconds(demote, "stops"),
             within=_parse_seconds(within, "stops"),
             reset=_parse_choice(rest[0] if rest else "", ResetRule.NEVER),
+            deferral=_parse_seconds(rest[1] if rest[1:] else 0.0, "stops"),
+            has_prerequisites=rest[2:3] == [True],
         )
         for name, (level, stop, demote, within, *rest) in found.items()
     }

@@ -2,22 +2,29 @@
 
 The guard resets only with the permit that a daemon with `--self-reset` leaves beside
 its socket. The permit is a symbolic link to the file in which to save the reason.
+The daemon allocates that file, and the guard overwrites it, which a full disk allows.
+It holds the latest reason, and in it those of earlier boots that are still unreported.
 """
 
 import ctypes
 import json
 import os
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import Any
 
 from clusterd.host.clock import wall_time
-from clusterd.host.files import write_atomically
+from clusterd.host.files import sync_directory
 
 SAVE_TIMEOUT = 0.5
 """Seconds that a reset waits for the disk; a part of `ReleaseBounds.self_reset`."""
+
+_FILE_BYTES = 65_536
+_REASONS_MAX, _NAMES_MAX, _ERRORS_MAX, _ERROR_LENGTH = 3, 20, 3, 300
+"""With these limits, the reasons fit in the file."""
 
 _RB_AUTOBOOT = 0x01234567
 _CAP_SYS_BOOT = 22
@@ -32,6 +39,8 @@ class ResetReason:
     resources: Sequence[str]
     wall: float
     boot: str
+    errors: Mapping[str, str] = field(default_factory=dict)
+    """How the last stop of some of the resources ended."""
 
 
 def set_reset_permit(guard_socket: Path, reason_file: Path | None) -> None:
@@ -57,47 +66,81 @@ def reboot() -> None:
     raise OSError(number, os.strerror(number))
 
 
+def sync_in_background() -> None:
+    """Write all dirty pages in a child process, because a disk may hang."""
+    with suppress(OSError):
+        if os.fork() == 0:
+            try:
+                os.closerange(0, os.sysconf("SC_OPEN_MAX"))
+                os.sync()
+            finally:
+                os._exit(0)
+
+
+def save_reset_reasons(file: Path, reasons: Sequence[ResetReason]) -> None:
+    """Overwrite the file in place with these, oldest first. Raises OSError."""
+    objects = [asdict(each) for each in reasons[-_REASONS_MAX:]]
+    latest = {**objects[-1], "earlier": objects[:-1]} if objects else {}
+    content = json.dumps(latest, ensure_ascii=False).encode(errors="replace")
+    is_new = not file.exists()
+    with os.fdopen(os.open(file, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as stream:
+        stream.write(content.ljust(max(_FILE_BYTES, os.fstat(stream.fileno()).st_size)))
+        stream.flush()
+        os.fsync(stream.fileno())
+    if is_new:
+        sync_directory(file.parent)
+
+
 def reset_host(
     guard_socket: Path,
     resources: Sequence[str],
+    errors: Mapping[str, str],
     restart: Callable[[], None],
     *,
-    write: Callable[[Path, bytes], None] = write_atomically,
+    save: Callable[[Path, Sequence[ResetReason]], None] = save_reset_reasons,
     timeout: float = SAVE_TIMEOUT,
 ) -> None:
     """Save the reason and call `restart`, which is `reboot`. Raises OSError."""
     file = _permit(guard_socket).readlink()
-    reason = ResetReason(resources=resources, wall=wall_time(), boot=_boot_id())
-    _run_briefly(lambda: _save(file, reason, write), timeout)
+    reason = ResetReason(
+        resources=resources[:_NAMES_MAX],
+        wall=wall_time(),
+        boot=_boot_id(),
+        errors={e: errors[e][:_ERROR_LENGTH] for e in list(errors)[:_ERRORS_MAX]},
+    )
+
+    def explain() -> None:
+        try:
+            save(file, [*read_reset_reasons(file), reason])
+        finally:
+            text = f"{', '.join(resources)} did not stop in time; resetting the host"
+            os.write(2, f"clusterd-guard: {text}\n".encode())
+
+    _run_briefly(explain, timeout)
     try:
         restart()
     except OSError:
-        _run_briefly(file.unlink, timeout)
+        _run_briefly(lambda: save(file, read_reset_reasons(file)), timeout)
         raise
 
 
-def read_reset_reason(file: Path) -> ResetReason | None:
-    """Return why the guard ended an earlier boot; None if there is no such record."""
+def read_reset_reasons(file: Path) -> list[ResetReason]:
+    """Return why the guard ended earlier boots, oldest first."""
     try:
-        found = json.loads(file.read_bytes())
-        reason = ResetReason(
-            resources=[str(each) for each in found["resources"]],
-            wall=float(found["wall"]),
-            boot=found["boot"],
-        )
-    except (OSError, ValueError, KeyError, TypeError):
-        return None
-    return None if reason.boot == _boot_id() else reason
+        latest = json.loads(file.read_bytes())
+        found = list(map(_parse_reason, (*latest.get("earlier", ()), latest)))
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        return []
+    return [each for each in found if each.boot != _boot_id()]
 
 
-def _save(
-    file: Path, reason: ResetReason, write: Callable[[Path, bytes], None]
-) -> None:
-    try:
-        write(file, json.dumps(asdict(reason)).encode())
-    finally:
-        text = f"{', '.join(reason.resources)} did not stop in time; resetting the host"
-        os.write(2, f"clusterd-guard: {text}\n".encode())
+def _parse_reason(found: Mapping[str, Any]) -> ResetReason:
+    return ResetReason(
+        resources=[str(each) for each in found["resources"]],
+        wall=float(found["wall"]),
+        boot=found["boot"],
+        errors={name: str(text) for name, text in found.get("errors", {}).items()},
+    )
 
 
 def _run_briefly(action: Callable[[], None], timeout: float) -> None:

@@ -32,6 +32,7 @@ class StopRecords:
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
+        self._errors = directory.with_name("stop-errors")
 
     @classmethod
     def beside(cls, socket: Path) -> "StopRecords":
@@ -43,6 +44,7 @@ class StopRecords:
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         content = json.dumps(asdict(record)).encode()
         write_atomically(self._path(record.instance), content, durable=False)
+        (self._errors / _file_name(record.instance)).unlink(missing_ok=True)
 
     def read(self, name: str) -> StopRecord | None:
         """Return the record of a resource or instance; None if none is readable."""
@@ -60,6 +62,22 @@ class StopRecords:
     def remove(self, name: str) -> None:
         """Remove the record of a resource or instance, if there is one."""
         self._path(name).unlink(missing_ok=True)
+        (self._errors / _file_name(name)).unlink(missing_ok=True)
+
+    def write_error(self, name: str, text: str) -> None:
+        """Record why the teardown's last stop has failed. Raises OSError."""
+        self._errors.mkdir(mode=0o700, parents=True, exist_ok=True)
+        content = text.encode(errors="replace")
+        write_atomically(self._errors / _file_name(name), content, durable=False)
+
+    def errors(self, names: Iterable[str]) -> dict[str, str]:
+        """Return the last error of each of these resources that has one."""
+        found = {}
+        for name in names:
+            with contextlib.suppress(OSError):
+                file = self._errors / _file_name(name)
+                found[name] = file.read_text(encoding="utf-8", errors="replace")
+        return found
 
     def versions(self, names: Iterable[str]) -> dict[str, int]:
         """Return, for those with a record, a number that changes when it is written."""

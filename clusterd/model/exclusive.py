@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import Suspension
-from clusterd.model.release_class import configured_release
+from clusterd.model.release_class import configured_release, most_cautious
 from clusterd.model.resource import Clone, Meta, OnDoubt, Primitive, Release
 from clusterd.model.status import NodeHistory, Operation
 
@@ -140,6 +140,20 @@ def _setting(
 
 
 def release_in_force(
+    configuration: Configuration, name: ResourceName, history: NodeHistory | None
+) -> Release | None:
+    """Return the class with which primitive `name` leaves the node of `history`.
+
+    That is its `own_release`, or `stop` while the stop of a dependent may need it.
+    """
+    release = own_release(configuration, name, history)
+    record = None if history is None else history.protection
+    if release is not None and record is not None and record.deferral_wait:
+        return most_cautious(release, Release.STOP)
+    return release
+
+
+def own_release(
     configuration: Configuration, name: ResourceName, history: NodeHistory | None
 ) -> Release | None:
     """Return the release class of primitive `name` on the node of `history`.

@@ -164,7 +164,16 @@ from the promotion scores."""
 MISSED_RESTART_FORMAT = 6
 """A restart or reload that is requested while a node is isolated applies to what that
 node has started alone. Before, such a start counted as the restart, even if earlier."""
+
 BLOCKED_RESOURCE_FORMAT = 6
 """A resource whose stop has failed, or whose probe has only returned an error, is taken
 out of the lease, and one that never ran is forgotten when it is removed. Before, it
 caused a reset or a fencing, and time released it."""
+
+ORDERED_RELEASE_FORMAT = 6
+"""After a lost lease, what a stop needs ends after that stop, and its successor waits
+accordingly. Before, the guard removed addresses and killed class `process` first."""
+
+RESET_LIMIT_FORMAT = 6
+"""A self-reset is recorded with the agents' errors, and counts against the resources
+that caused it. Before, it only had a history entry."""

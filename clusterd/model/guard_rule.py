@@ -6,6 +6,9 @@ Both processes import this module, so it must not import the configuration model
 from dataclasses import dataclass
 from enum import StrEnum
 
+STOP_RETRY_INTERVAL = 2.0
+"""Seconds until a stop that has failed after a lost lease is tried again."""
+
 
 class GuardRule(StrEnum):
     """What the guard does with an instance when the lease ends.
@@ -14,9 +17,9 @@ class GuardRule(StrEnum):
     """
 
     KERNEL = "kernel"
-    """Remove the resource's address."""
+    """Remove the resource's address, at once unless its step has a `deferral`."""
     PROCESS = "process"
-    """Kill the resource immediately."""
+    """Kill the resource, at once unless its step has a `deferral`."""
     STOP = "stop"
     """Kill it after its stop timeout. After a failed stop, reset the host."""
     FENCE = "fence"
@@ -58,3 +61,8 @@ class StopStep:
     within: float = 20.0
     """Its own timeouts plus the longest chain of those of its dependents."""
     reset: ResetRule = ResetRule.NEVER
+    deferral: float = 0.0
+    """For how long the stops of its dependents may need it. Until then it is not
+    killed, and its addresses are only cut off from the network."""
+    has_prerequisites: bool = False
+    """Only its stop ends it, and that may need resources that stop after it."""

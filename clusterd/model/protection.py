@@ -51,6 +51,13 @@ class Protection:
     suspension: Suspension = Suspension.NONE
     has_never_run: bool = False
     """No start has succeeded there, and no probe has found it (log format 6)."""
+    deferral: float = 0.0
+    """Seconds for which the guard keeps it for the stops that need it, before it uses
+    force; see `state.deferrals` (log format 6)."""
+    deferral_wait: float = 0.0
+    """Seconds that the coordinator allows for that; at least `deferral`."""
+    deferred_at: int = 0
+    """The log index at which `deferral` was last changed."""
 
     @property
     def is_left_alone(self) -> bool:

@@ -14,6 +14,7 @@ from clusterd.model.promotion import Promotion
 from clusterd.model.protection import Protection
 from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.replication import ReplicationRecord
+from clusterd.model.reset_limit import SelfReset
 from clusterd.model.result import FailCount, OperationResult
 from clusterd.model.rollout import Rollout
 
@@ -335,6 +336,8 @@ class Status:
     """The oldest first (log format 5)."""
     replications: tuple[ReplicationRecord, ...] = ()
     """At most one per clone (log format 5)."""
+    resets: tuple[SelfReset, ...] = ()
+    """The latest of each resource, until a cleanup (log format 6)."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
         """Return the operation history of primitive `name` on `node`, or None."""

@@ -7,7 +7,7 @@ constraints alone.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import pairwise
 from typing import TypeAlias
@@ -102,12 +102,42 @@ def prerequisites(configuration: Configuration) -> Mapping[str, Sequence[str]]:
 
     Only groups and mandatory, symmetrical start orders count.
     """
+    starts = (
+        each
+        for each in configuration.constraints
+        if not (isinstance(each, Order) and each.then_action in _STOPPING)
+    )
+    return _mandatory_graph(replace(configuration, constraints=tuple(starts)))
+
+
+def inherited_limits(
+    configuration: Configuration, limits: Mapping[ResourceName, float]
+) -> dict[str, float]:
+    """Return, for what must stop after one of these, the longest of their `limits`."""
+    graph, found = _stops_after(configuration), dict[str, float]()
+    for name in sorted(limits, key=lambda each: -limits[each]):
+        pending = list(graph.get(name, ()))
+        while pending:
+            if (vertex := pending.pop()) not in found:
+                found[vertex] = limits[name]
+                pending += graph.get(vertex, ())
+    return found
+
+
+def stops_before_any(
+    configuration: Configuration, name: ResourceName, others: Container[str]
+) -> bool:
+    """Tell whether one of `others` must stop after `name`."""
+    later = _depth_first([name], _stops_after(configuration))
+    return any(each != name and each in others for each in later)
+
+
+def _mandatory_graph(configuration: Configuration) -> Mapping[str, Sequence[str]]:
+    """Return what groups and mandatory orders make stop after each vertex."""
     mandatory = tuple(
         each
         for each in configuration.constraints
-        if isinstance(each, Order | SetOrder)
-        and each.kind is OrderKind.MANDATORY
-        and not (isinstance(each, Order) and each.then_action in _STOPPING)
+        if isinstance(each, Order | SetOrder) and each.kind is OrderKind.MANDATORY
     )
     needs: dict[str, list[str]] = defaultdict(list)
     graph = _graph(replace(configuration, constraints=mandatory))
@@ -115,6 +145,9 @@ def prerequisites(configuration: Configuration) -> Mapping[str, Sequence[str]]:
         for dependent in dependents:
             needs[dependent].append(vertex)
     return dict(needs)
+
+
+_stops_after = IdentityCache(_mandatory_graph)
 
 
 def needed_by(

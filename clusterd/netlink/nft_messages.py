@@ -26,6 +26,7 @@ _SUBSYSTEM = 10 << 8
 _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
 _NESTED = 0x8000
 _SET_HAS_TIMEOUT = 0x10
+_DROP, _ACCEPT = 0, 1
 _VERDICT_REGISTER, _REGISTER, _NEXT_REGISTER = 0, 1, 2
 """Each holds 16 bytes; a longer key continues in the next."""
 _META_IIFNAME, _META_OIFNAME, _META_L4PROTO = 6, 7, 16
@@ -103,10 +104,22 @@ def drop_rule_request(
     family: int, table: str, chain: str, conditions: list[bytes]
 ) -> Request:
     """Append a rule that counts and drops the packets that meet all conditions."""
-    drop = _expression(
-        "immediate", _number(1, _VERDICT_REGISTER), nested(2, nested(2, _number(1, 0)))
-    )
-    expressions = b"".join([*conditions, _expression("counter"), drop])
+    return _rule(family, table, chain, [*conditions, _expression("counter")], _DROP)
+
+
+def accept_rule_request(
+    family: int, table: str, chain: str, conditions: list[bytes]
+) -> Request:
+    """Append a rule that exempts these packets from the rest of its chain."""
+    return _rule(family, table, chain, conditions, _ACCEPT)
+
+
+def _rule(
+    family: int, table: str, chain: str, conditions: list[bytes], verdict: int
+) -> Request:
+    data = nested(2, nested(2, _number(1, verdict)))
+    action = _expression("immediate", _number(1, _VERDICT_REGISTER), data)
+    expressions = b"".join([*conditions, action])
     return request(
         family, _NEWRULE, text(1, table), text(2, chain), nested(4, expressions)
     )
@@ -132,6 +145,13 @@ def append_interface(*, is_incoming: bool) -> bytes:
     """Return the expression that appends the interface's name to a 16-byte value."""
     key = _META_IIFNAME if is_incoming else _META_OIFNAME
     return _expression("meta", _number(1, _NEXT_REGISTER), _number(2, key))
+
+
+def is_loopback(*, is_incoming: bool) -> bytes:
+    """Return the condition that a packet stays on this host."""
+    key = _META_IIFNAME if is_incoming else _META_OIFNAME
+    name = _expression("meta", _number(1, _REGISTER), _number(2, key))
+    return name + equals(b"lo".ljust(16, b"\0"))
 
 
 def mask(bits: bytes) -> bytes:

@@ -13,6 +13,9 @@ it in postrouting, after NAT. That includes IPv6 neighbour advertisements, whose
 is the advertised address. ARP requests for it and ARP packets that claim it are dropped
 too. This machine can still reach the address as a client once it has moved.
 
+After the lease, a stop may still need an address. Tables ip and ip6 list such an
+address in a third set, `stopping`, which lets its packets pass on the loopback device.
+
 An IPv6 socket can go on sending from an address that has been removed. The table
 `clusterd_released` lists such addresses without a timeout. Its rule drops only what
 this host sends itself while it does not have the address, so an entry harms neither
@@ -41,7 +44,8 @@ SHORTEST = 0.002
 """Shortest timeout in seconds that is sent; zero would mean no timeout."""
 GUARDED_AFTER_LEASE = 5.0
 """Seconds for which an address stays guarded after its lease. Its lifetime has removed
-it within 4 s: 1 s from rounding up, 2 s with many addresses, 1 s of kernel delay."""
+it within 4.5 s: 1 s from rounding up, 2 s with many addresses, 0.5 s if a stop may need
+it, and 1 s of kernel delay."""
 
 _ELEMENTS_PER_MESSAGE = 1000
 """The list of elements is one attribute, and an attribute holds less than 64 KiB."""
@@ -50,6 +54,7 @@ _ELEMENTS_PER_MESSAGE = 1000
 _TYPE_IPV4_ADDR, _TYPE_IPV6_ADDR, _TYPE_IFNAME = 7, 8, 41
 _IFNAMSIZ = 16
 _SETS = ("guarded", "leased")
+_STOPPING = "stopping"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -122,6 +127,7 @@ _LINK_LOCAL = replace(
 )
 _OUTPUT = _Hook(chain="output", number=3, priority=_FIRST)
 _LAYOUTS = (_IPV4, _ARP, _IPV6, _LINK_LOCAL)
+_WITH_LOOPBACK = (_IPV4, _IPV6)
 _FAMILIES = tuple(dict.fromkeys(each.family for each in _LAYOUTS))
 
 
@@ -187,6 +193,30 @@ class LeaseFilter:
         removals = self._removals([*ips, *pinned])
         return self._update([*removals, *self._additions(ips, seconds, pinned)])
 
+    def cut_off(
+        self,
+        ips: Collection[str],
+        pinned: Collection[str],
+        kept: Collection[str],
+        seconds: float,
+    ) -> bool:
+        """Drop the packets of all these addresses; False if the tables are gone.
+
+        For `seconds`, `kept` addresses stay up and this host can still reach them. They
+        must not be link-local, nor in `ips`.
+        """
+        keys, timeout = _keys(kept), seconds + GUARDED_AFTER_LEASE
+        names = nft.text(1, self._table) + nft.text(2, _STOPPING)
+        return self._update(
+            [
+                *self._flushes,
+                *(nft.request(e.family, nft.DELSETELEM, names) for e in _WITH_LOOPBACK),
+                *self._additions(ips, 0.0, pinned),
+                *self._elements(nft.NEWSETELEM, "guarded", keys, timeout),
+                *self._elements(nft.NEWSETELEM, _STOPPING, keys, timeout),
+            ]
+        )
+
     def withdraw(self, ips: Collection[str]) -> None:
         """Take these addresses out of the filter; unknown ones are ignored."""
         self._update(list(self._removals(ips)))
@@ -237,7 +267,7 @@ class LeaseFilter:
         timeout = b""
         if seconds is not None:
             timeout = attribute(4, struct.pack(">Q", int(seconds * 1000)))
-        for layout in _LAYOUTS:
+        for layout in _WITH_LOOPBACK if name == _STOPPING else _LAYOUTS:
             if all(len(key) != layout.key_bytes for key in keys):
                 continue
             # The framing is the same for every key of one size.
@@ -284,6 +314,10 @@ def _build(table: str) -> list[nft.Request]:
             nft.chain_request(family, table, each.chain, each.number, each.priority)
             for each in hooks
         ]
+    for layout in _WITH_LOOPBACK:
+        key = layout.key_type, layout.key_bytes
+        requests.append(nft.set_request(layout.family, table, _STOPPING, *key))
+        requests += [_exemption_request(layout, table, e) for e in layout.matches]
     for layout in _LAYOUTS:
         requests += [
             nft.set_request(
@@ -310,6 +344,15 @@ def _build_released(table: str) -> list[nft.Request]:
         nft.set_request(family, table, "released", _IPV6.key_type, _IPV6.key_bytes),
         nft.drop_rule_request(family, table, hook.chain, conditions),
     ]
+
+
+def _exemption_request(layout: _Layout, table: str, match: _Match) -> nft.Request:
+    conditions = [
+        nft.is_loopback(is_incoming=match.chain == "before"),
+        nft.load(nft.NETWORK_HEADER, match.offset, layout.key_bytes),
+        nft.lookup(_STOPPING),
+    ]
+    return nft.accept_rule_request(layout.family, table, match.chain, conditions)
 
 
 def _rule_request(layout: _Layout, table: str, match: _Match) -> nft.Request:

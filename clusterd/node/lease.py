@@ -5,6 +5,7 @@ from dataclasses import replace
 
 from clusterd.membership.renewals import Renewals
 from clusterd.model.exclusive import asks_to_stop
+from clusterd.model.format_changes import ORDERED_RELEASE_FORMAT
 from clusterd.model.guard_rule import GuardRule, ResetWaiver, StopStep
 from clusterd.model.membership import Member, MemberState, ResetAbility, machine_boot_id
 from clusterd.model.names import (
@@ -15,18 +16,21 @@ from clusterd.model.names import (
     instance_name,
 )
 from clusterd.model.protection import Protection
-from clusterd.model.reset_rule import reset_rule
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
-from clusterd.model.stop_plan import stop_plan
+from clusterd.model.stop_plan import stop_plan, stops_before_any
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardFrozen
+from clusterd.node.operations import LEASED_ACTIONS
 from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import FROZEN_MAX, Timing
+from clusterd.state.command import ConfirmDeferrals
+from clusterd.state.deferrals import missing_confirmation, required_stops
 from clusterd.state.held_resources import (
     guard_rules,
     is_self_reset_on,
     leased_resources,
+    reset_rule_on,
     unfreezable_resources,
 )
 from clusterd.state.replicated import Replicated
@@ -51,7 +55,10 @@ def stops_on(
     plan = stop_plan(state.configuration)
     steps: dict[ResourceName, StopStep] = {}
     resets = can_reset and is_self_reset_on(state)
-    for name, rule in guard_rules(state, node).items():
+    rules, member = guard_rules(state, node), state.member(node)
+    is_ordered = member is not None and state.format >= ORDERED_RELEASE_FORMAT
+    required = required_stops(state, member) if member and is_ordered else {}
+    for name, rule in rules.items():
         steps[name] = plan.get(name, StopStep())
         history = state.status.of(node, name)
         if history is not None and history.protection is not None:
@@ -59,8 +66,13 @@ def stops_on(
             # A resource that was removed from the configuration keeps its time.
             step = plan.get(name, StopStep(stop_timeout=within))
             steps[name] = _as_recorded(step, history.protection)
-        if resets and rule in (GuardRule.STOP, GuardRule.UNKNOWN):
-            reset = reset_rule(state.configuration, name, history)
+            # An agent that is still bringing it up must be killed at once.
+            is_coming = any(e.operation in LEASED_ACTIONS for e in history.pending)
+            if rule is not GuardRule.UNKNOWN and not is_coming:
+                steps[name] = _deferred(steps[name], history.protection)
+        if name in required and stops_before_any(state.configuration, name, rules):
+            steps[name] = replace(steps[name], has_prerequisites=True)
+        if resets and (reset := reset_rule_on(state, node, name, rule)):
             steps[name] = replace(steps[name], reset=reset)
     return steps
 
@@ -78,6 +90,16 @@ def _as_recorded(step: StopStep, protection: Protection) -> StopStep:
         demote_timeout=step.demote_timeout * share,
         within=within,
     )
+
+
+def _deferred(step: StopStep, protection: Protection) -> StopStep:
+    """Add the deferral to a step, whose stop then need not begin before its end."""
+    if not (deferral := protection.deferral):
+        return step
+    if protection.release is Release.STOP:  # The coordinator waits for `within`.
+        return replace(step, deferral=deferral)
+    within = deferral + step.stop_timeout + step.demote_timeout
+    return replace(step, deferral=deferral, within=max(step.within, within))
 
 
 def _instances(
@@ -159,6 +181,8 @@ class LeaseHolder:
         """The end of the guard's permission to freeze; 0 if it has none."""
         self.is_frozen = False
         """The guard has reported a freeze, and neither a thaw nor a release."""
+        self.confirmation: ConfirmDeferrals | None = None
+        """What to tell the log of the deferrals that `renew` has given the guard."""
 
     def is_over(self, now: float) -> bool:
         """Return whether the current session can never hold a resource again.
@@ -426,3 +450,4 @@ class LeaseHolder:
             stops = stops_on(state, self._node, can_reset=self._can_reset)
             if stops != self._stops:
                 self._stops = stops
+            self.confirmation = missing_confirmation(state, member) if member else None

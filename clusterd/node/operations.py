@@ -17,7 +17,7 @@ from clusterd.model.status import Operation
 from clusterd.state.command import Command, Intend, Record
 from clusterd.state.replicated import Replicated
 
-_LEASED_ACTIONS = frozenset({"start", "promote", "migrate_from"})
+LEASED_ACTIONS = frozenset({"start", "promote", "migrate_from"})
 
 MAX_CLOCK_SKEW = 1.0
 """Tolerance in seconds for wall clock skew plus the delivery time of an operation."""
@@ -259,7 +259,7 @@ def _is_wanted(state: Replicated, operation: Operation) -> bool:
 
 def _needs_lease(state: Replicated, operation: Operation) -> bool:
     name = history_name(operation.instance)
-    if operation.operation in _LEASED_ACTIONS:
+    if operation.operation in LEASED_ACTIONS:
         return release_of(state.configuration, name) is not None
     # The result of such a probe confirms that the guard enforces a new rule. After
     # the lease has ended, the guard would not apply it.

@@ -1,4 +1,4 @@
-"""Tell the log whether this node can reset itself, and whether a stop is overdue."""
+"""Tell the log about the guard: if it can reset, an overdue stop, its deferrals."""
 
 from collections.abc import Iterator
 
@@ -44,6 +44,8 @@ class ResetReports:
                 yield ReportResetAbility(node=own.name, ability=self.ability)
             if 0 < own.overdue_session < session:
                 yield ReportStops(node=own.name, session=session, is_overdue=False)
+            if lease.confirmation is not None:
+                yield lease.confirmation
         elif (
             lease.is_releasing and own.overdue_session < session == self.overdue_session
         ):

@@ -5,46 +5,40 @@ standard input. It needs neither the daemon nor the runner: the agent calls come
 the stop records, and a record is removed when its stop has succeeded and has left
 nothing behind.
 
-Resources stop level by level, dependents first. One whose deadline would otherwise be
-at risk does not wait for lower levels. A stop that fails is repeated once after the
-resource was killed.
+`stop_sequence` decides the order. SIGUSR1 says that the majority responds again.
 """
 
 import contextlib
 import fcntl
+import itertools
+import os
 import resource
+import signal
 import sys
-from collections import Counter
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import parse_object, parse_stops
 from clusterd.host.runner_protocol import Exited, Run
-from clusterd.host.stop_records import StopRecord, StopRecords
+from clusterd.host.self_reset import sync_in_background
+from clusterd.host.stop_records import StopRecords
 from clusterd.model.guard_rule import StopStep
 from clusterd.runner.loop import Loop
 from clusterd.runner.orphans import kill_orphans
 from clusterd.runner.runs import RunManager
 from clusterd.runner.settings import Settings, reset_process_attributes
+from clusterd.runner.stop_sequence import AgentCall, StopSequence
 from clusterd.runner.warm import WarmStart
 
 _META = "OCF_RESKEY_CRM_meta_"
+_EXIT_REASON = "ocf-exit-reason:"
 _OF_OTHER_ACTIONS = ("CLUSTERD_SESSION", f"{_META}on_fail", f"{_META}start_delay")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Stop:
-    name: str
-    record: StopRecord
-    version: int
-    step: StopStep
-
-
 class Teardown:
-    """One pass over the resources in `steps`. `start`: when their time limits begin."""
+    """Runs the agents for a `StopSequence`. `start`: when the time limits begin."""
 
     def __init__(
         self,
@@ -54,80 +48,85 @@ class Teardown:
         start: float,
     ) -> None:
         self._loop = loop
-        self._records = StopRecords.beside(settings.socket)
+        self._store = StopRecords.beside(settings.socket)
         warm = WarmStart(settings.warm)
         self._runs = RunManager(loop, settings, warm, lambda _: None, self._on_exit)
-        self._waiting = {
-            name: _Stop(name=name, record=record, version=version, step=steps[name])
-            for name, version in self._records.versions(steps).items()
-            if (record := self._records.read(name)) is not None
+        self._versions = self._store.versions(steps)
+        self._records = {
+            name: record
+            for name in self._versions
+            if (record := self._store.read(name)) is not None
         }
-        self._running: dict[str, _Stop] = {}
-        self._unfinished = Counter(each.step.level for each in self._waiting.values())
-        for each in self._waiting.values():
-            own = each.step.stop_timeout + each.step.demote_timeout
-            latest = start + each.step.within - own
-            loop.after(max(0.0, latest - boot_time()), partial(self._begin, each.name))
-        loop.after(0.0, self._begin_lowest_level)
+        self._running: dict[str, tuple[AgentCall, Callable[[bool], None]]] = {}
+        self._numbers = itertools.count()
+        self._is_syncing = False
+        self.sequence = StopSequence(
+            self,
+            {name: steps[name] for name in self._records},
+            [name for name, each in self._records.items() if each.is_promoted],
+            start,
+        )
 
-    def _begin_lowest_level(self) -> None:
-        if not self._unfinished:
-            self._loop.stop()
-            return
-        lowest = min(self._unfinished)
-        for each in tuple(self._waiting.values()):
-            if each.step.level == lowest:
-                self._begin(each.name)
+    def now(self) -> float:
+        """Return the boot-time clock."""
+        return boot_time()
 
-    def _begin(self, name: str) -> None:
-        stop = self._waiting.pop(name, None)
-        if stop is None:
-            return
-        if stop.record.is_promoted and stop.step.demote_timeout:
-            self._run(stop, "demote", stop.step.demote_timeout)
-        else:
-            self._run(stop, "stop", stop.step.stop_timeout)
+    def after(self, delay: float, action: Callable[[], None]) -> None:
+        """Call `action` later."""
+        self._loop.after(delay, action)
 
-    def _run(
-        self, stop: _Stop, action: str, timeout: float, *, forced: bool = False
-    ) -> None:
-        run = f"{stop.name} {action}{'!' * forced}"
-        self._running[run] = stop
+    def call(self, call: AgentCall, then: Callable[[bool], None]) -> None:
+        """Run an agent, and later tell `then` whether it has succeeded."""
+        record, run = self._records[call.name], f"{call.name} {next(self._numbers)}"
+        self._running[run] = call, then
+        self.after(call.timeout / 2, lambda: self._sync_if_running(run))
         self._runs.start(
             Run(
                 run=run,
-                argv=(*stop.record.command, action),
-                instance=stop.record.instance,
-                environment=_environment(stop.record.environment, action, timeout),
-                timeout=timeout,
+                argv=(*record.command, call.action),
+                instance=record.instance,
+                environment=_environment(record.environment, call.action, call.timeout),
+                timeout=call.timeout,
                 leased=True,
-                forced=forced,
+                forced=call.is_forced,
             )
         )
 
+    def finish(self, name: str, *, has_stopped: bool) -> None:
+        """Remove the record of a resource that has stopped."""
+        # A record that was written meanwhile belongs to a start that came too late.
+        is_same = self._store.versions([name]).get(name) == self._versions[name]
+        if has_stopped and is_same:
+            self._store.remove(name)
+
+    def end(self) -> None:
+        """End the process."""
+        self._loop.stop()
+
     def _on_exit(self, request: Run, result: Exited) -> None:
         # Not from inside `RunManager`, which may still be in the middle of this run.
-        self._loop.after(0.0, partial(self._continue, request, result))
+        self.after(0.0, partial(self._continue, request, result))
 
     def _continue(self, request: Run, result: Exited) -> None:
-        stop = self._running.pop(request.run)
-        _log(f"{request.argv[-1]} of {request.instance} {_outcome(request, result)}")
-        if request.argv[-1] == "demote":
-            self._run(stop, "stop", stop.step.stop_timeout)
-        elif result.status != 0 and not request.forced:
-            self._run(stop, "stop", stop.step.stop_timeout, forced=True)
-        else:
-            self._finish(stop, has_succeeded=result.status == 0)
+        call, then = self._running.pop(request.run)
+        outcome = _outcome(request, result)
+        _log(f"{call.action} of {request.instance} {outcome}")
+        if result.status != 0 and call.action == "stop":
+            with contextlib.suppress(OSError):
+                self._store.write_error(call.name, outcome)
+            self._sync()
+        then(result.status == 0)
 
-    def _finish(self, stop: _Stop, *, has_succeeded: bool) -> None:
-        # A record that was written meanwhile belongs to a start that came too late.
-        is_same = self._records.versions([stop.name]).get(stop.name) == stop.version
-        if has_succeeded and is_same:
-            self._records.remove(stop.name)
-        self._unfinished[stop.step.level] -= 1
-        if not self._unfinished[stop.step.level]:
-            del self._unfinished[stop.step.level]
-            self._begin_lowest_level()
+    def _sync_if_running(self, run: str) -> None:
+        if run in self._running:
+            self._sync()
+
+    def _sync(self) -> None:
+        """Begin to sync the disks, once: a failed or slow stop may end in a reset."""
+        if not self._is_syncing:
+            self._is_syncing = True
+            _log("syncing the disks, in case the host must be reset")
+            sync_in_background()
 
 
 def _environment(
@@ -153,8 +152,20 @@ def _outcome(request: Run, result: Exited) -> str:
             else ""
         )
         return f"timed out after {request.timeout:g} s{left}"
-    last = result.error or result.stderr.strip().rpartition("\n")[2]
-    return f"failed with exit code {result.status}: {last}"
+    if result.errno is not None and not result.error:
+        return f"failed: cannot run {request.argv[0]}: {os.strerror(result.errno)}"
+    last = result.error or _last_error(result.stderr)
+    if result.status is not None:
+        how = f" with exit code {result.status}"
+    else:
+        how = "" if result.signal is None else f" by signal {result.signal}"
+    return f"failed{how}: {last}".removesuffix(": ")
+
+
+def _last_error(stderr: str) -> str:
+    """Return the agent's last exit reason, or else its last line."""
+    _, prefix, reason = stderr.rpartition(_EXIT_REASON)
+    return reason.partition("\n")[0] if prefix else stderr.strip().rpartition("\n")[2]
 
 
 def _log(text: str) -> None:
@@ -171,6 +182,8 @@ def main(arguments: Sequence[str]) -> int:
     assert isinstance(start, float), "the guard writes the job"
     settings = Settings.saved_beside(guard, socket=guard.with_name("teardown.sock"))
     settings.create_directories()
+    signals: list[int] = []
+    signal.signal(signal.SIGUSR1, lambda number, _: signals.append(number))
     reset_process_attributes()
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 65_536), hard))
@@ -179,7 +192,9 @@ def main(arguments: Sequence[str]) -> int:
         fcntl.lockf(lock, fcntl.LOCK_EX)
         kill_orphans(settings.runs)
         loop = Loop()
-        Teardown(loop, settings, parse_stops(job["stops"]), start)
+        sequence = Teardown(loop, settings, parse_stops(job["stops"]), start).sequence
+        sequence.is_connected = lambda: bool(signals)
+        loop.after(0.0, sequence.begin)
         loop.run()
     return 0
 

@@ -27,7 +27,7 @@ class KernelAddresses:
 
     def has(self, ip: str) -> bool:
         """Return whether the address is up."""
-        return self._host.is_active(ResourceName(ip))
+        return self._host.is_usable(ResourceName(ip))
 
     def is_permanent(self, ip: str) -> bool:
         """Return whether the address is up and has no lifetime."""
@@ -44,14 +44,21 @@ class KernelAddresses:
         if ip not in self._timers:
             self._arm(ip)
 
+    def cut_off(self, ip: str, until: float) -> None:
+        """Take an address off the network, but keep it for this host until then."""
+        self.delete(ip)
+        self._host.kept[ResourceName(ip)] = until
+
     def delete(self, ip: str) -> None:
         """Remove an address because its lease has ended."""
         self._expiry.pop(ip, None)
+        self._host.kept.pop(ResourceName(ip), None)
         self._host.end_resource(ResourceName(ip))
 
     def release(self, ip: str) -> None:
         """Remove an address for its agent's `stop`."""
         self._expiry.pop(ip, None)
+        self._host.kept.pop(ResourceName(ip), None)
         self._host.truth.vanish(ResourceName(ip), self._host.node)
 
     def _arm(self, ip: str) -> None:
@@ -144,11 +151,18 @@ class SimulatedAddressHolder:
         is_needed = self._held and not self._host.has_filter
         return last if is_needed and self._host.now() < last else None
 
-    def release_all(self) -> tuple[Hold, ...]:
-        """Remove all held addresses; the simulated kernel never refuses."""
+    def prepare_to_keep(self, *, is_needed: bool) -> None:
+        """Do nothing: an address that has just expired is put back."""
+
+    def release_all(self, needed: Mapping[str, float] = {}) -> tuple[Hold, ...]:
+        """Remove the held addresses, or keep `needed` ones; none gets stuck."""
         held, self._held = self._held, {}
-        for ip in held:
-            self._kernel.delete(ip)
+        for ip, each in held.items():
+            if self._host.has_filter and each.resource in needed:
+                self._held[ip] = each
+                self._kernel.cut_off(ip, needed[each.resource])
+            else:
+                self._kernel.delete(ip)
         return ()
 
     def pop_removed(self) -> list[Hold]:

@@ -51,6 +51,8 @@ class Behavior(Enum):
     CRASHED = "crashed"
     """Monitor exits with 9; demote and stop fail and have no effect."""
     UNKILLABLE = "crashed and outlives SIGKILL"
+    MISCONFIGURED = "misconfigured"
+    """Start, monitor and stop exit with 6, and have no effect."""
     LYING = "lying"
     """Start and monitor report success without an effect.
 
@@ -65,6 +67,9 @@ _WITHOUT_EFFECT = {
     Behavior.STUCK: {"demote": 1, "stop": 1},
     Behavior.DEGRADED: {"stop": ExitCode.DEGRADED.value},
     Behavior.LEAKING: {"stop": 0},
+    Behavior.MISCONFIGURED: dict.fromkeys(
+        ("start", "monitor", "stop"), ExitCode.NOT_CONFIGURED.value
+    ),
     Behavior.CRASHED: _CRASHED,
     Behavior.UNKILLABLE: _CRASHED,
 }
@@ -108,6 +113,8 @@ class Agents:
     def __init__(self, rng: SeededRandom) -> None:
         self._rng = rng
         self._behaviors: dict[tuple[NodeName, ResourceName], Behavior] = {}
+        self.needs: dict[tuple[NodeName, ResourceName], ResourceName] = {}
+        """The resource that must still run when a teardown stops each of these."""
 
     def set_behavior(
         self, node: NodeName, name: ResourceName, behavior: Behavior

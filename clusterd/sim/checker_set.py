@@ -1,7 +1,7 @@
 """Feed the events of a simulation run to all invariant checkers."""
 
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from clusterd.executor.effects import RunAgent
 from clusterd.membership.heartbeat import Renew, RenewAck
@@ -37,6 +37,7 @@ from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.instance_checker import InstanceChecker
 from clusterd.sim.plan_checker import PlanChecker
 from clusterd.sim.refusal_checker import RefusalChecker
+from clusterd.sim.reset_checker import ResetChecker
 from clusterd.sim.view_checker import check_view
 from clusterd.state.command import Command, Evict, Intend, single_commands
 from clusterd.state.replicated import Replicated
@@ -72,6 +73,7 @@ class CheckerSet:
         self.instances = InstanceChecker(truth)
         self._refusals = RefusalChecker()
         self._plans = PlanChecker()
+        self._resets = ResetChecker()
         self._seen: dict[NodeName, tuple[Machine, int]] = {}
         truth.watch(self._appeared)
 
@@ -142,6 +144,13 @@ class CheckerSet:
     def renewed(self, node: NodeName, state: Replicated) -> None:
         """Record that the guard of `node` served a lease derived from `state`."""
         self._maintenance.renewed(node, state)
+        self._resets.renewed(node, state)
+
+    def resetting(
+        self, node: NodeName, names: Iterable[str], started: Collection[str]
+    ) -> None:
+        """Check a reset by the guard. Raises InvariantError."""
+        self._resets.resetting(node, names, started)
 
     def ending(self, node: NodeName, name: ResourceName) -> None:
         """Check a resource before the lease's end stops it. Raises InvariantError."""
@@ -184,6 +193,7 @@ class CheckerSet:
                 self._proof.committed(command)
                 self.instances.committed(command, state)
                 self._plans.committed(command)
+                self._resets.committed(command, state)
                 if isinstance(command, Intend):
                     self._refusals.committed(command, state)
                 self.evictions += isinstance(command, Evict)

@@ -4,6 +4,7 @@ A `Computer` has the disk, the kernel and the helper processes. Each boot create
 `sim.host.Host`, its operating system.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TypeAlias, assert_never
@@ -73,10 +74,14 @@ from clusterd.sim.runner import Runner
 from clusterd.sim.scenario import HAPROXY, STOP_TIMEOUTS, VIP
 from clusterd.sim.tiebreaker import Access
 from clusterd.sim.watchdog import Watchdog
+from clusterd.state.command import ReportReset
 from clusterd.state.replicated import Replicated
 
 MAX_PLAN_TIME = 0.03
 """Maximum simulated seconds for a plan."""
+RESET_MAX = 1.0
+"""Seconds that the guard's reset may take. With a restart of the guard this is still
+within `BOUNDS.self_reset`."""
 PLAN_FAILURE_DELAY = 1.0
 """Seconds the daemon waits before it reports a failed plan."""
 
@@ -186,6 +191,7 @@ class Computer:
         self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
         self._end_survivor_exemption: Heal | None = None
+        self._reset_reports: list[ReportReset] = []
 
     @property
     def observer(self) -> Observer:
@@ -257,7 +263,7 @@ class Computer:
             refuses=partial(env.refuses, self.name),
             steps=partial(env.steps, self.name),
             on_survivor=self._on_survivor,
-            reboot=partial(self._reset, "guard") if env.self_reset else None,
+            reboot=self._reboot if env.self_reset else None,
         )
         self.proxy = Proxy(host)
         watchdog = Watchdog(
@@ -269,6 +275,8 @@ class Computer:
         if not self.settings.is_witness:
             guard.start()
         self.start_daemon()
+        while self._reset_reports:
+            env.submit(self._reset_reports.pop(0))
 
     def power_off(self) -> None:
         """Cut the power: processes, addresses and unsynced writes are gone."""
@@ -286,6 +294,15 @@ class Computer:
         for name in self._env.truth.on(self.name):
             self._env.truth.vanish(name, self.name)
         self._env.truth.resume_node(self.name)
+
+    def _reboot(self, resources: Sequence[str]) -> None:
+        """Reset the machine for the guard, and keep the reason for the next boot."""
+        host, wall = self.host, self.clock.wall(self.loop.now)
+        assert host is not None, "its guard is running"
+        self.observer.resetting(self.name, resources, host.stops.started)
+        report = ReportReset(node=self.name, resources=tuple(resources), wall=wall)
+        self._reset_reports.append(report)
+        host.after(self._rng.between(0.001, RESET_MAX), partial(self._reset, "guard"))
 
     def _reset(self, by: str = "watchdog") -> None:
         self.log(f"the {by} resets the machine")

@@ -4,7 +4,7 @@ It also holds the settings of the run. `Observer` is the interface through which
 nodes report each step to the invariant checkers.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -29,6 +29,7 @@ from clusterd.sim.network import Network
 from clusterd.sim.power_switch import PowerSwitch
 from clusterd.sim.tiebreaker import TiebreakerStorage
 from clusterd.sim.trace import Trace
+from clusterd.state.command import Command
 from clusterd.state.replicated import Replicated
 
 
@@ -92,6 +93,12 @@ class Observer(Protocol):
         """Record that the guard of `node` served a lease derived from `state`."""
         ...
 
+    def resetting(
+        self, node: NodeName, names: Iterable[str], started: Collection[str]
+    ) -> None:
+        """Check a reset by the guard. Raises InvariantError."""
+        ...
+
     def ending(self, node: NodeName, name: ResourceName) -> None:
         """Check a resource before the lease's end stops it. Raises InvariantError."""
         ...
@@ -123,5 +130,7 @@ class Environment:
     """These three as in `scenario`."""
     observer: Observer
     on_answer: Callable[[Respond], None]
+    submit: Callable[[Command], None]
+    """Proposes a command until the log has it."""
     refuses: Callable[[NodeName, RunAgent], bool]
     steps: Callable[[NodeName, ResourceName, AgentCall], Iterator[float] | None]

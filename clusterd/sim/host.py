@@ -1,6 +1,6 @@
 """The simulated operating system of one machine: processes, mounts and addresses."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from clusterd.executor.effects import RunAgent
@@ -11,7 +11,7 @@ from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.freezer import Freezer
 from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.rng import SeededRandom
-from clusterd.sim.stop_records import MemoryStopRecords
+from clusterd.sim.stop_records import MemoryStopRecords, RememberedStops
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,11 +42,14 @@ class Host:
     """The pauses between the steps of an action; None if it has only one step."""
     on_survivor: Callable[[], None] = lambda: None
     """Called when a process outlives the SIGKILL at the end of a lease."""
-    reboot: Callable[[], None] | None = None
-    """Resets the machine; None if its daemon has no `--self-reset`."""
+    reboot: Callable[[Sequence[str]], None] | None = None
+    """Resets the machine for these resources; None without `--self-reset`."""
     unknown: set[int] = field(default_factory=set)
     """The activations whose process the node did not start, and cannot find."""
+    kept: dict[ResourceName, float] = field(default_factory=dict)
+    """Until when this host can reach each address that is cut off from the network."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
+    stops: RememberedStops = field(default_factory=RememberedStops)
     kernel: Freezer = field(default_factory=Freezer)
     """Frozen while the whole machine is paused, and killed with its power."""
 
@@ -65,6 +68,10 @@ class Host:
     def is_active(self, name: ResourceName) -> bool:
         """Return whether a resource is active on this machine."""
         return self.truth.is_active(name, self.node)
+
+    def is_usable(self, name: ResourceName) -> bool:
+        """Return whether a program on this machine can reach a resource here."""
+        return self.is_active(name) or self.now() < self.kept.get(name, 0.0)
 
     def has_process(self, name: ResourceName) -> bool:
         """Return whether a resource has a known process here, which is all of it."""

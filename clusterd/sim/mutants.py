@@ -16,6 +16,7 @@ from clusterd.sim import mutants_recovery as recovery
 from clusterd.sim import mutants_release as release
 from clusterd.sim import mutants_remote as remote
 from clusterd.sim import mutants_replication as replication
+from clusterd.sim import mutants_reset as reset
 from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskBehavior
 from clusterd.sim.environment import NodeFactory
@@ -92,6 +93,17 @@ def _with_self_reset(build: GuardBuild) -> Product:
 
     focus = Focus.BAD_TEARDOWN
     return Product(guard=build, theme=Theme.LEASES, focus=focus, needs=needs)
+
+
+def _with_route(product: Product, focus: Focus) -> Product:
+    """Return a bug that shows with a route, in the newest format with self-resets."""
+
+    def needs(scenario: Scenario) -> bool:
+        is_plain = _relies_on_lease(scenario) and scenario.format == FORMAT
+        has_route = any(scenario.kinds[name] is Kind.ROUTE for name in scenario.apps)
+        return is_plain and has_route and scenario.self_reset
+
+    return replace(product, theme=Theme.LEASES, focus=focus, needs=needs)
 
 
 def _of_two(build: NodeFactory) -> Product:
@@ -211,6 +223,16 @@ MUTANTS: Final = {
     "skips-maintenance-probe": _in_leases(node.SkipsMaintenanceProbe),
     "guard-never-stops": _in_guard(GuardBuild(host=guard.NeverStops)),
     "guard-never-resets": _with_self_reset(GuardBuild(host=guard.NeverResets)),
+    "resets-for-blocked-resource": _with_route(
+        Product(build=reset.ResetsForBlockedResource), Focus.MISTAKE
+    ),
+    "kills-prerequisites-first": _with_route(
+        Product(guard=GuardBuild(enforcer=reset.KillsPrerequisitesFirst)),
+        Focus.CUT_OFF_GROUP,
+    ),
+    "resets-without-limit": _with_route(
+        Product(build=reset.ResetsWithoutLimit), Focus.BAD_TEARDOWN
+    ),
     "guard-feeds-failed-stop": _with_watchdog(guard.FeedsAfterFailedStop, Kind.ROUTE),
     "guard-forgets-starving": _with_watchdog(guard.ForgetsStarving, Kind.ROUTE),
     "guard-reports-mid-teardown": _with_watchdog(

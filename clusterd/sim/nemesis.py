@@ -48,6 +48,7 @@ _COMBINATIONS = (
     (1, Focus.HUNG_RUNNER),
     (2, Focus.HUNG_GUARD),
     (4, Focus.FALSE_STOP),
+    (4, Focus.MISTAKE),
 )
 _DATABASE_COMBINATIONS = ((10, Focus.CRASHED_PRIMARY), (5, Focus.LOST_SUCCESSOR))
 """Only in the newest log format: format 3 takes SIGKILL for proof."""
@@ -225,6 +226,10 @@ class Nemesis:
             )
         others = [each.name for each in computers if each is not victim]
         faults = LeaseFaults(scenario, targets.network, victim, others, self._rng)
+        if focus is Focus.MISTAKE:
+            return faults.mistake(targets.agents)
+        if focus is Focus.CUT_OFF_GROUP:
+            return faults.cut_off_group(targets.agents)
         return faults.bad_teardown(targets.agents)
 
     def _draw(self) -> Fault:

@@ -360,6 +360,7 @@ class Run:
             self_reset=scenario.self_reset,
             observer=self._checkers,
             on_answer=self._workload.answered,
+            submit=self._workload.submit_until_done,
             steps=self._agent_steps,
             refuses=self._replication.refuses,
         )
@@ -467,6 +468,7 @@ def _describe(scenario: Scenario) -> str:
         f"{', a load balancer' if scenario.has_balancer else ''}"
         f"{f', a {storage.value} tie-breaker' if storage else ''}"
         f"{', on-doubt: start' * scenario.chooses_availability}"
+        f"{', a group' * scenario.is_grouped}"
         f"{', on-doubt: stop' * scenario.stops_without_quorum}"
         + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )

@@ -28,6 +28,7 @@ EXIT_NOTICE_DELAY = 0.003
 """Seconds from a resource's death to its report."""
 KILLED = 9
 LEFTOVER_REASON = "ocf-exit-reason:the stop has left something behind"
+REMEMBERED_REASON = "ocf-exit-reason:its last stop on this node has failed"
 _RUNNING = (ExitCode.SUCCESS.value, ExitCode.PROMOTED.value)
 _EVIDENCE = {
     Kind.ADDRESS: Release.KERNEL,
@@ -93,6 +94,10 @@ class Runner:
         name = history_name(request.instance)
         if request.leased:
             self.host.records.before_run(request)
+        if request.action in ("start", "promote"):
+            self.host.stops.started.add(name)
+        elif request.action == "stop":
+            self.host.stops.stopping(name)
         if request.forced:
             self.kill_agents(name)
             if self.host.is_killable(name):
@@ -287,11 +292,15 @@ class Runner:
         is_checked = is_exclusive and request.action == "stop"
         leftovers = host.leftovers(name) if is_checked else None
         is_false = bool(leftovers) and status == 0
+        is_absent = request.inspect and status == ExitCode.NOT_RUNNING.value
+        if is_absent and not request.waives_failed_stop:
+            is_false = host.stops.hides_failed_stop(name)
+        reason = REMEMBERED_REASON if is_absent else LEFTOVER_REASON
         has_exited = host.kind_of(name) is Kind.PROCESS and not host.has_process(name)
         run.result = AgentExited(
             run=run.request.run,
             status=1 if is_false else status,
-            stderr=LEFTOVER_REASON if is_false else "",
+            stderr=reason if is_false else "",
             leftovers=leftovers,
             signal=signal,
             timed_out=timed_out,
@@ -303,6 +312,11 @@ class Runner:
         )
         if request.leased:
             host.records.after_run(request, run.result)
+        if (evidence := run.result.evidence) is not None:
+            host.stops.started.add(name)
+            host.stops.found(name, evidence, request.release)
+        elif not is_false and (is_absent or (request.action, status) == ("stop", 0)):
+            host.stops.ended(name)
         is_watchable = host.kind_of(name) in (Kind.ADDRESS, Kind.PROCESS)
         if request.watch and status == 0 and is_watchable:
             self.watched[name] = request.instance

@@ -1,8 +1,9 @@
 """Generate a scenario from a seed: nodes, timing, resources and constraints."""
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
+from itertools import pairwise
 
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import Expression
@@ -105,6 +106,8 @@ class Focus(Enum):
     ABSENT_REPLICA = "absent replica"
     FLAPPING_REPLICA = "flapping replica"
     GAP = "network gap"
+    MISTAKE = "mistake"
+    CUT_OFF_GROUP = "cut-off group"
     LOST_PARTNER = "lost partner"
     UNHEARD_VOTER_CHANGE = "voter change of a node that is not heard"
 
@@ -242,6 +245,8 @@ class Scenario:
     """The address has `on-doubt: start`, and so is not exclusive."""
     stops_without_quorum: bool = False
     """The resources have an explicit `on-doubt: stop`."""
+    is_grouped: bool = False
+    """The address and the apps run together, and each needs the one before it."""
 
     @property
     def self_reset(self) -> bool:
@@ -441,7 +446,9 @@ def configuration(
         for name in scenario.apps
         if rng.chance(0.3)
     )
-    if len(scenario.apps) > 1 and rng.chance(0.4):
+    if scenario.is_grouped:
+        constraints.extend(chain((VIP, *scenario.apps)))
+    elif len(scenario.apps) > 1 and rng.chance(0.4):
         first, then = scenario.apps[0], scenario.apps[1]
         constraints.append(_order(first, then, rng))
         if rng.chance(0.5):
@@ -489,6 +496,13 @@ def configuration(
         resources=tuple(resources),
         constraints=tuple(constraints),
     )
+
+
+def chain(names: Sequence[ResourceName]) -> Iterator[Constraint]:
+    """Yield the constraints that make these a group."""
+    for first, then in pairwise(names):
+        yield Order(name=ConstraintName(f"{first}-then-{then}"), first=first, then=then)
+        yield _colocation(then, first, INFINITY)
 
 
 def _draw_location(scenario: Scenario, rng: SeededRandom) -> str | None:

@@ -22,6 +22,8 @@ STREAM_SHARE = 0.15
 """The fraction of seeds with a stream of attribute updates."""
 DATABASE_FOCUS_SHARE = 0.3
 """The fraction of seeds with a database in which it has all the faults."""
+GROUP_SHARE = 0.4
+"""The fraction of seeds about leases in which the resources are a group."""
 RECORD_SHARE = 0.4
 """The fraction of seeds with a replication record, among those that can have one."""
 _STORAGE = ((10, StorageKind.SHARED), (1, StorageKind.SEPARATE), (1, StorageKind.LYING))
@@ -70,11 +72,23 @@ def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
         has_combinations=scenario.has_combinations and is_real and focus is None,
         has_balancer=scenario.has_balancer and (is_real or product.needs_balancer),
     )
+    if focus is Focus.CUT_OFF_GROUP or (is_real and scenario.theme is Theme.LEASES):
+        scenario = _with_group(scenario, is_real=is_real)
     if is_plain and scenario.format >= REPLICATION_RECORD_FORMAT:
         rng = SeededRandom(seed, "replication record")
         if (rng.chance(RECORD_SHARE) and is_real) or product.needs_record:
             return _with_record(scenario, rng)
     return scenario
+
+
+def _with_group(scenario: Scenario, *, is_real: bool) -> Scenario:
+    """Make the resources of some seeds a group; a few only cut its node off."""
+    rng = SeededRandom(scenario.seed, "group")
+    if scenario.remotes or (is_real and not rng.chance(GROUP_SHARE)):
+        return scenario
+    if scenario.focus is None and rng.chance(0.3):
+        scenario = replace(scenario, focus=Focus.CUT_OFF_GROUP, has_combinations=False)
+    return replace(scenario, is_grouped=True)
 
 
 def _with_record(scenario: Scenario, rng: SeededRandom) -> Scenario:

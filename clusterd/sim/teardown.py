@@ -1,127 +1,108 @@
 """Simulate killing and stopping a node's resources after its lease expires.
 
-`Teardown` is a model of `runner.teardown`, whose code is tied to real processes.
+`Teardown` stands in for `runner.teardown`, whose code is tied to real processes.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.netlink.addresses import Address
+from clusterd.runner.stop_sequence import AgentCall, StopSequence
+from clusterd.sim.checkers import InvariantError
 from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.host import Host
 
 DYING_MAX = 0.6
 """Seconds that a process may outlive SIGKILL. With a restart of the guard this is
 still within `safety.timing.BOUNDS.process`."""
-RESET_MAX = 1.0
-"""Seconds that a reset may take. With a restart of the guard this is still within
-`BOUNDS.self_reset`."""
 STARTUP = (0.05, 0.6)
 """Seconds until the teardown process runs; see `BOUNDS.stop_startup`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Stop:
-    name: ResourceName
-    version: int
-    is_promoted: bool
-    step: StopStep
-
-
 class Teardown:
-    """One teardown process: it stops resources level by level, dependents first."""
+    """One teardown process: it runs simulated agents for the real `StopSequence`."""
 
     def __init__(self, host: Host, steps: Mapping[str, StopStep], start: float) -> None:
         self._host = host
         self._steps = steps
         self._start = start
-        self._waiting: dict[str, _Stop] = {}
-        self._unfinished: dict[str, int] = {}
-        """The level of each stop that is waiting or running."""
-        self.is_done = False
+        self._versions: Mapping[str, int] = {}
+        self.is_connected = self.is_done = False
         self.on_done: Callable[[], None] = lambda: None
 
     def run(self) -> None:
         """Read the stop records and begin."""
-        host = self._host
-        for name, version in host.records.versions(self._steps).items():
-            record, step = host.records.read(name), self._steps[name]
-            self._waiting[name] = _Stop(
-                name=ResourceName(name),
-                version=version,
-                is_promoted=record is not None and record.is_promoted,
-                step=step,
-            )
-            self._unfinished[name] = step.level
-            latest = self._start + step.within - step.stop_timeout - step.demote_timeout
-            delay = host.clock.real(latest) - host.loop.now
-            host.after(delay, partial(self._begin, name))
-        self._begin_lowest_level()
-
-    def _begin_lowest_level(self) -> None:
-        if not self._unfinished:
-            self.is_done = True
-            self.on_done()
-            return
-        lowest = min(self._unfinished.values())
-        for name, level in self._unfinished.items():
-            if level == lowest:
-                self._begin(name)
-
-    def _begin(self, name: str) -> None:
-        stop = self._waiting.pop(name, None)
-        if stop is None:
-            return
-        if stop.is_promoted and stop.step.demote_timeout:
-            self._call(stop, "demote", lambda _: self._stop(stop))
-        else:
-            self._stop(stop)
-
-    def _stop(self, stop: _Stop) -> None:
-        self._call(stop, "stop", partial(self._after_first_stop, stop))
-
-    def _after_first_stop(self, stop: _Stop, has_succeeded: bool) -> None:  # noqa: FBT001  # A callback.
-        if has_succeeded:
-            self._finish(stop, has_succeeded)
-            return
-        host = self._host
-        host.on_failed_stop(stop.name)
-        host.kill_agents(stop.name)
-        if host.is_killable(stop.name):
-            host.end_resource(stop.name)
-        elif host.has_process(stop.name):
-            host.on_survivor()
-        self._call(stop, "stop", partial(self._finish, stop))
-
-    def _finish(self, stop: _Stop, has_succeeded: bool) -> None:  # noqa: FBT001  # A callback.
         records = self._host.records
-        is_same = records.versions([stop.name]).get(stop.name) == stop.version
-        if has_succeeded and is_same:
-            records.remove(stop.name)
-        del self._unfinished[stop.name]
-        self._begin_lowest_level()
+        self._versions = records.versions(self._steps)
+        steps = {name: self._steps[name] for name in self._versions}
+        promoted = [e for e in steps if (own := records.read(e)) and own.is_promoted]
+        sequence = StopSequence(self, steps, promoted, self._start)
+        sequence.is_connected = lambda: self.is_connected
+        sequence.begin()
 
-    def _call(self, stop: _Stop, action: str, then: Callable[[bool], None]) -> None:
+    def now(self) -> float:
+        """Return the boot-time clock."""
+        return self._host.now()
+
+    def after(self, delay: float, action: Callable[[], None]) -> None:
+        """Call `action` in `delay` seconds of the host's clock."""
+        self._host.after(delay / self._host.clock.rate, action)
+
+    def call(self, call: AgentCall, then: Callable[[bool], None]) -> None:
         """Run an agent; `then` gets whether it succeeded."""
-        host, is_stop = self._host, action == "stop"
-        timeout = stop.step.stop_timeout if is_stop else stop.step.demote_timeout
-        timeout /= host.clock.rate
-        script = host.agents.script(host.node, stop.name, action, timeout)
+        host, name, is_stop = self._host, ResourceName(call.name), call.action == "stop"
+        if call.is_forced:
+            self._kill(name)
+        if is_stop:
+            host.stops.stopping(name)
+        timeout = call.timeout / host.clock.rate
+        script = host.agents.script(host.node, name, call.action, timeout)
         if script.effect_at is not None:
-            ended = stop.name if is_stop else promoted_role(stop.name)
-            host.after(script.effect_at, partial(host.end_resource, ended))
+            ended = name if is_stop else promoted_role(name)
+            host.after(script.effect_at, partial(self._end, ended))
 
         def end() -> None:
             has_succeeded = script.ends_at is not None and not script.status
-            has_succeeded &= not (is_stop and host.leftovers(stop.name))
+            has_succeeded &= not (is_stop and host.leftovers(name))
             outcome = "succeeded" if has_succeeded else "failed"
-            host.log(f"teardown: {action} of {stop.name} {outcome}")
+            host.log(f"teardown: {call.action} of {name} {outcome}")
+            if is_stop and not has_succeeded:
+                host.records.write_error(name, outcome)
             then(has_succeeded)
 
         host.after(timeout if script.ends_at is None else script.ends_at, end)
+
+    def finish(self, name: str, *, has_stopped: bool) -> None:
+        """Remove the record of a resource that has stopped."""
+        records = self._host.records
+        if has_stopped and records.versions([name]).get(name) == self._versions[name]:
+            records.remove(name)
+            self._host.stops.ended(name)
+
+    def end(self) -> None:
+        """End the process."""
+        self.is_done = True
+        self.on_done()
+
+    def _end(self, name: ResourceName) -> None:
+        """Apply a stop or demote. Raises InvariantError if it lacks what it needs."""
+        host = self._host
+        needed = host.agents.needs.get((host.node, name))
+        if needed and host.is_active(name) and not host.is_usable(needed):
+            text = f"{needed} on {host.node} has ended before the stop of {name}"
+            raise InvariantError("stops-in-order", text)
+        host.end_resource(name)
+
+    def _kill(self, name: ResourceName) -> None:
+        host = self._host
+        host.on_failed_stop(name)
+        host.kill_agents(name)
+        if host.is_killable(name):
+            host.end_resource(name)
+        elif host.has_process(name):
+            host.on_survivor()
 
 
 class TeardownLock:
@@ -173,6 +154,10 @@ class SimulatedHost:
         """Return the version of the stop record of each resource that has one."""
         return self._host.records.versions(resources)
 
+    def stop_errors(self, resources: Iterable[str]) -> Mapping[str, str]:
+        """Return the last error of each of these whose stop has failed."""
+        return self._host.records.errors(resources)
+
     def start_teardown(self, steps: Mapping[str, StopStep], start: float) -> None:
         """Start a teardown process."""
         host = self._host
@@ -183,17 +168,22 @@ class SimulatedHost:
         """Return whether the teardown that this guard started is still running."""
         return self._teardown is not None and not self._teardown.is_done
 
+    def announce_connection(self) -> None:
+        """Tell the teardown that the majority responds again."""
+        if self._teardown is not None:
+            self._teardown.is_connected = True
+
     def ends_by_force(self, instance: str) -> bool:
         """Return False: no simulated resource of class `stop` owns an address."""
         del instance
         return False
 
     def reset(self, resources: Sequence[str]) -> None:
-        """Reset the machine, which takes a moment."""
+        """Reset the machine."""
         host = self._host
         assert host.reboot is not None, "a reset needs --self-reset"
         host.log(f"guard calls reboot for {', '.join(resources)}")
-        host.after(host.rng.between(0.001, RESET_MAX), host.reboot)
+        host.reboot(resources)
 
     def _kill(self, name: ResourceName) -> bool:
         host = self._host

@@ -13,6 +13,7 @@ from clusterd.state.attributes import set_attributes
 from clusterd.state.backup import confirm_restore, restore
 from clusterd.state.command import Command, Proposal
 from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
+from clusterd.state.deferrals import confirm_deferrals, update_deferrals
 from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fail_counts import advance_backoff
 from clusterd.state.failed_stops import apply_cleanup
@@ -61,6 +62,7 @@ def apply(
     if state.destroyed_by:
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
+    changed = update_deferrals(state, changed, proposal.command)
     changed = track_rejoins(track_promotions(changed))
     changed = drop_unconfigured_replications(changed)
     changed = track_notifications(changed, proposal.command)
@@ -157,6 +159,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return self_reset.report_ability(state, command)
         case commands.ReportStops():
             return self_reset.report_stops(state, command)
+        case commands.ConfirmDeferrals():
+            return confirm_deferrals(state, command)
         case commands.ReportReset():
             return self_reset.report_reset(state, command)
         case commands.ReportIsolation():

@@ -551,12 +551,23 @@ class ReportStops:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ConfirmDeferrals:
+    """The guard of `node` has the deferrals of log index `as_of` (format 6)."""
+
+    node: NodeName
+    session: int
+    as_of: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportReset:
     """Record that `node` reset itself at `wall` because of `resources` (format 5)."""
 
     node: NodeName
     resources: tuple[str, ...]
     wall: float
+    errors: Mapping[str, str] = field(default_factory=dict)
+    """How the last stop of each resource ended (format 6)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -770,6 +781,7 @@ Command: TypeAlias = (
     | ReportReplication
     | ReportResetAbility
     | ReportStops
+    | ConfirmDeferrals
     | ReportReset
     | ReportIsolation
     | SetTiebreaker

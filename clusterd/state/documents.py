@@ -62,6 +62,7 @@ ProblemKind = Literal[
     "watchdog-virtual",
     "self-reset-unusable",
     "reset-expected",
+    "caused-reset",
     "resource-not-running",
     "resource-failed",
     "resource-on-lost-node",

@@ -10,13 +10,14 @@ decide how long a failover waits. Sharing them keeps both sides in agreement.
 from clusterd.model.at_most_once import held_class
 from clusterd.model.exclusive import activating_operation, is_unleased
 from clusterd.model.fence_hosts import may_target
-from clusterd.model.guard_rule import GuardRule, StopStep
+from clusterd.model.guard_rule import GuardRule, ResetRule, StopStep
 from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import Member, ResetAbility, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import stops_only_processes
 from clusterd.model.remote_placement import resources_on
+from clusterd.model.reset_rule import reset_rule
 from clusterd.model.resource import Release, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
@@ -123,6 +124,21 @@ def _rule(history: NodeHistory, protection: Protection) -> GuardRule:
     return GuardRule(protection.release.value)
 
 
+def reset_rule_on(
+    state: Replicated, node: NodeName, name: ResourceName, rule: GuardRule
+) -> ResetRule:
+    """Return when a guard with this rule and no watchdog resets `node` for `name`.
+
+    A reset helps only if the successor waits for class `stop`, or may yet have to.
+    """
+    history = state.status.of(node, name)
+    record = None if history is None else history.protection
+    may_wait = record is None or record.release is Release.STOP or bool(record.awaits)
+    if rule not in (GuardRule.STOP, GuardRule.UNKNOWN) or not may_wait:
+        return ResetRule.NEVER
+    return reset_rule(state.configuration, name, history)
+
+
 def stop_wait(state: Replicated, node: NodeName) -> float:
     """Return the seconds that `node` may need to stop its resources of class `stop`."""
     plan = stop_plan(state.configuration)
@@ -131,8 +147,9 @@ def stop_wait(state: Replicated, node: NodeName) -> float:
         if release is not Release.STOP:
             continue
         history = state.status.of(node, name)
-        if history is not None and history.protection is not None:
-            waits.append(history.protection.stop_wait)
+        if history is not None and (record := history.protection) is not None:
+            own = record.stop_wait if record.release is Release.STOP else 0.0
+            waits.append(max(own, record.deferral_wait))
         else:
             waits.append(plan.get(name, StopStep()).within)
     return max(waits)

@@ -64,15 +64,18 @@ def after_dispatch(
     elif old is not None and old.suspension is not Suspension.NONE:
         suspension = Suspension.ENDING
     is_first = history.started is None and state.format >= BLOCKED_RESOURCE_FORMAT
-    return Protection(
-        release=release if old is None else most_cautious(old.release, release),
+    old = old or Protection(release=release, has_never_run=is_first)
+    return replace(
+        old,
+        release=most_cautious(old.release, release),
         configured=configured,
         is_explicit=is_explicit,
+        evidence=None,
+        detail="",
         awaits=operation.operation_id,
         stop_within=within,
-        stop_wait=within if old is None else max(old.stop_wait, within),
+        stop_wait=max(old.stop_wait, within),
         suspension=suspension,
-        has_never_run=is_first if old is None else old.has_never_run,
     )
 
 

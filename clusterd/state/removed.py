@@ -21,7 +21,7 @@ def remember_removed(state: Replicated, old: Configuration) -> Replicated:
     """Record the primitives of `old` that are gone, and drop obsolete records."""
     if state.format < FORMAT_3:
         return state
-    state = forget_stopped(state, state.status.history)
+    state = _forget_resets(forget_stopped(state, state.status.history))
     active = {history_name(each.instance) for each in removed_histories(state)}
     removed = [each for each in state.status.removed if each.name in active]
     if gone := [each for each in old.primitives() if each.name in active]:
@@ -63,6 +63,15 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
     history = {key: each for key, each in status.history.items() if key not in gone}
     status = replace(status, history=history, fail_counts=counts)
     return drop_abandoned_attributes(replace(state, status=status))
+
+
+def _forget_resets(state: Replicated) -> Replicated:
+    """Drop the self-resets of the primitives that are gone."""
+    status, configuration = state.status, state.configuration
+    kept = tuple(each for each in status.resets if configuration.top_of(each.resource))
+    if kept == status.resets:
+        return state
+    return replace(state, status=replace(status, resets=kept))
 
 
 def _has_never_run(state: Replicated, history: NodeHistory) -> bool:

@@ -99,7 +99,11 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
         for key, each in status.history.items()
     }
     kept = {key: each for key, each in history.items() if each is not None}
-    changed = replace(state, status=replace(status, history=kept, fail_counts=counts))
+    resets = tuple(
+        e for e in status.resets if not concerned(e.node, InstanceName(e.resource))
+    )
+    status = replace(status, history=kept, fail_counts=counts, resets=resets)
+    changed = replace(state, status=status)
     what = command.resource or "all resources"
     where = f" on {command.node}" if command.node else ""
     event = entry(

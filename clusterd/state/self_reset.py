@@ -5,10 +5,15 @@ See docs/decisions/guard-resets-its-host.md.
 
 from dataclasses import replace
 
+from clusterd.model.format_changes import RESET_LIMIT_FORMAT
 from clusterd.model.membership import MemberState
+from clusterd.model.names import ResourceName
+from clusterd.model.reset_limit import SelfReset, with_reset
 from clusterd.model.resource import Release
+from clusterd.model.stop_plan import stop_plan
 from clusterd.state.command import ReportReset, ReportResetAbility, ReportStops
 from clusterd.state.history import accept, entry
+from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply, not_safe, unknown_node
@@ -44,14 +49,38 @@ def report_stops(state: Replicated, command: ReportStops) -> tuple[Replicated, R
 
 
 def report_reset(state: Replicated, command: ReportReset) -> tuple[Replicated, Reply]:
-    """Add a reset to the history, once."""
+    """Add a reset to the history and count it against its resources, once."""
+    errors = command.errors
     event = entry(
         "self-reset",
         f"{command.node} reset itself: {abbreviate(command.resources)} did not stop in"
         " time after the node's lease had ended",
         command.wall,
         node=command.node,
+        cause="; ".join(f"stop of {name} {text}" for name, text in errors.items()),
     )
-    if any((e.at_wall, e.text) == (event.at_wall, event.text) for e in state.history):
+    is_known = any(
+        (e.at_wall, e.text) == (event.at_wall, event.text) for e in state.history
+    ) or any(
+        (e.node, e.wall) == (event.node, event.at_wall) for e in state.status.resets
+    )
+    if is_known:
         return state, Accepted(index=state.index)
+    if state.format >= RESET_LIMIT_FORMAT:
+        state = _count(state, command)
     return accept(state, replace(event, subjects=command.resources))
+
+
+def _count(state: Replicated, command: ReportReset) -> Replicated:
+    """Count a reset against the exclusive resources that its node may run."""
+    resets, leased = state.status.resets, stop_plan(state.configuration)
+    for name in map(ResourceName, dict.fromkeys(command.resources)):
+        if name in leased and any(
+            e.name == command.node for e in hosts_of(state, name)
+        ):
+            error = command.errors.get(name, "")
+            new = SelfReset(
+                resource=name, node=command.node, wall=command.wall, error=error
+            )
+            resets = with_reset(resets, new)
+    return replace(state, status=replace(state.status, resets=resets))

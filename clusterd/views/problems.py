@@ -77,7 +77,7 @@ from clusterd.views.recoveries import is_unusable_node
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
-from clusterd.views.self_reset import expected_resets, self_reset_problems
+from clusterd.views.self_reset import expected_resets, past_resets, self_reset_problems
 from clusterd.views.stops import ignored_stop_problems, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
@@ -120,6 +120,7 @@ def problems(
     found = [
         *_unconfirmed_restore(state),
         *node_problems(state, local, work),
+        *past_resets(state, work.now_wall),
         *restart_loops(state),
         *_resources(shown, resources, failed, work),
         *removed_problems(state),

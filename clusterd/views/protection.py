@@ -7,6 +7,7 @@ from functools import cache
 from clusterd.model.exclusive import (
     LeaseLossPolicy,
     lease_loss_policies,
+    own_release,
     release_setting,
 )
 from clusterd.model.guard_rule import StopStep
@@ -162,7 +163,7 @@ class _View:
     ) -> ProtectionDocument:
         history = self._state.status.of(member.name, name)
         protection = None if history is None else history.protection
-        release = self._holdings(member).get(name, Release.FENCE)
+        release = own_release(self._state.configuration, name, history) or Release.FENCE
         basis = self._basis(name, loss_policy, protection)
         is_leased = basis not in ("maintenance", "unleased")
         bound = self._bound(member, release) if is_leased else None

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from clusterd.model.exclusive import is_unleased, release_in_force, release_of
+from clusterd.model.exclusive import is_unleased, own_release, release_of
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
@@ -373,7 +373,7 @@ def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
     history = next(active, None)
     release = release_of(configuration, name)
     if release is not None:
-        release = release_in_force(configuration, name, history)
+        release = own_release(configuration, name, history)
     if (
         release is Release.FENCE
         and all(trusted_watchdog(state, each) for each in hosts)

@@ -1,4 +1,4 @@
-"""Say which nodes will reset themselves, and which cannot after a failed stop."""
+"""Say which nodes have reset themselves, which will, and which cannot."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
@@ -8,10 +8,15 @@ from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT, SELF_RESET_FO
 from clusterd.model.guard_rule import GuardRule
 from clusterd.model.membership import Member, MemberState, ResetAbility
 from clusterd.model.names import ResourceName, history_name
-from clusterd.model.reset_rule import reset_rule
+from clusterd.model.reset_limit import RESET_WINDOW, RESETS_MAX, limited_resources
 from clusterd.model.status import NodeHistory
-from clusterd.state.documents import ProblemDocument, ProtectionDocument
-from clusterd.state.held_resources import guard_rules, is_self_reset_on, resets_itself
+from clusterd.state.documents import ProblemDocument, ProtectionDocument, Severity
+from clusterd.state.held_resources import (
+    guard_rules,
+    is_self_reset_on,
+    reset_rule_on,
+    resets_itself,
+)
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -96,6 +101,28 @@ def self_reset_problems(
         yield problem("self-reset-unusable", "warning", "self-reset", text, cause, hint)
 
 
+def past_resets(state: Replicated, now_wall: float) -> Iterator[ProblemDocument]:
+    """Report each resource that has caused a recent reset, or is no longer started."""
+    resets = state.status.resets
+    limited = limited_resources(resets)
+    for name, last in {each.resource: each for each in resets}.items():
+        nodes = list(dict.fromkeys(e.node for e in resets if e.resource == name))
+        cause = f"without quorum, its stop {last.error or 'did not end in time'}"
+        if name in limited:
+            text = f"{name} is not started again: it keeps causing resets"
+            cause = f"{abbreviate(nodes)} reset {RESETS_MAX} times in an hour; {cause}"
+        elif now_wall - last.wall < RESET_WINDOW:
+            text = f"{name} caused a reset of {last.node}"
+        else:
+            continue
+        hint = (
+            f"make its stop work without the network, then: clusterctl cleanup {name}"
+        )
+        severity: Severity = "error" if name in limited else "warning"
+        found = problem("caused-reset", severity, name, text, cause, hint, last.wall)
+        yield {**found, "hosts": [*nodes]}
+
+
 def expected_resets(state: Replicated) -> Iterator[ProblemDocument]:
     """Report each node that a failed stop will reset when its lease ends."""
     failed = filter(has_failed_stop, state.status.history.values())
@@ -125,15 +152,12 @@ def _resets_for(
     state: Replicated, member: Member, history: NodeHistory, rule: GuardRule
 ) -> bool:
     """Tell whether the member resets if the guard cannot stop this resource either."""
-    must_stop = rule in (GuardRule.STOP, GuardRule.UNKNOWN)
     if member.watchdog:
-        has_survivor = rule is GuardRule.PROCESS and _has_leftovers(history)
-        return must_stop or has_survivor or rule is GuardRule.FENCE
+        is_killed = rule is GuardRule.PROCESS and not _has_leftovers(history)
+        return not is_killed and rule not in (GuardRule.KERNEL, GuardRule.SUSPENDED)
     name = history_name(history.instance)
-    return (
-        must_stop
-        and resets_itself(state, member)
-        and bool(reset_rule(state.configuration, name, history))
+    return resets_itself(state, member) and bool(
+        reset_rule_on(state, member.name, name, rule)
     )
 
 

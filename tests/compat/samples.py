@@ -212,7 +212,8 @@ def _write_reset_reason(folder, scratch):
     """Save the reason of a self-reset, with a restart that does nothing."""
     reason = scratch / "reason"
     set_reset_permit(scratch / "guard.sock", reason)
-    reset_host(scratch / "guard.sock", ["share"], lambda: None, timeout=60.0)
+    errors = {"share": "failed with exit code 1: busy"}
+    reset_host(scratch / "guard.sock", ["share"], errors, lambda: None, timeout=60.0)
     saved = json.loads(reason.read_bytes())
     _write(folder / "reset-reason.json", {**saved, "wall": 1.5e9, "boot": "BOOT-ID"})
 

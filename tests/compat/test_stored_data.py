@@ -8,7 +8,7 @@ import pytest
 from clusterd.cli.backup_file import decrypt_backup
 from clusterd.daemon.identity import load_identity, save_identity
 from clusterd.host.footprints import Footprints
-from clusterd.host.self_reset import read_reset_reason
+from clusterd.host.self_reset import read_reset_reasons
 from clusterd.host.stop_records import StopRecords
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.cluster import ClusterState
@@ -89,7 +89,7 @@ def test_stop_record_keeps_its_fields(release, tmp_path):
 
 @pytest.mark.parametrize("release", RELEASES[4:], ids=lambda e: e.version)
 def test_reason_of_a_self_reset_is_read(release):
-    reason = read_reset_reason(release.fixtures / "reset-reason.json")
+    (reason,) = read_reset_reasons(release.fixtures / "reset-reason.json")
 
     assert differences(release.fixture("reset-reason"), asdict(reason)) == []
 

@@ -14,6 +14,9 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.host.stop_records import StopRecord, StopRecords
+from clusterd.netlink.nftables import GUARDED_AFTER_LEASE
+from clusterd.safety.timing import BOUNDS
 from tests.lab.guard_process import (
     GuardProcess,
     count_marked,
@@ -419,3 +422,31 @@ def test_guard_without_clients_releases_everything_and_exits(
     assert status == 0
     assert boottime() >= until + 0.3
     assert not hosts.has(VIP)
+
+
+@BOTH
+def test_address_that_a_stop_needs_answers_only_its_own_host(
+    hosts: TwoHosts, guard: GuardProcess, ip: str, tmp_path: Path
+) -> None:
+    gate = tmp_path / "gate"
+    os.mkfifo(gate)
+    stop = ("/bin/sh", "-c", f"read line <{gate}")
+    records = StopRecords.beside(guard.path)
+    records.write(StopRecord(instance="hook", command=stop, environment={}))
+    daemon, until = guard.connect(), boottime() + 1.0
+    stops = {"hook": [0, 60, 0, 60], "vip": [1, 20, 0, 80, "", 60]}
+    rules = {"hook": "stop", "vip": "kernel"}
+    daemon.send(verb="lease", session=1, until=until, exclusive=rules, stops=stops)
+    daemon.wait_for_event("heard")
+    assert guard.connect().hold(ip) == {"ok": True}
+    own_ping = ["ip", "netns", "exec", hosts.server, "ping", "-c1", "-W1", ip]
+
+    with hosts.watch(ip) as seen, gate.open("w") as release:  # Waits for the stop.
+        assert not _responds_to_ping(hosts, ip)
+        time.sleep(GUARDED_AFTER_LEASE)
+        subprocess.run(own_ping, check=True, capture_output=True)
+        release.write("go\n")
+
+    daemon.wait_for_event("released")
+    assert not hosts.has(ip)
+    assert max(each.at for each in seen) < until + BOUNDS.kernel_filter

@@ -125,7 +125,7 @@ class Site:
 
     def await_reason(self):
         file = self.holder.path("/var/lib/clusterd/reset.json")
-        self.wait("the report", lambda: not file.exists())
+        self.wait("the report", lambda: "announce" not in file.read_text())
         history = " ".join(shell(self.first, "clusterctl history").split())
         assert f"{self.holder.name} reset itself: announce did not stop" in history
         assert [e for host in self.rack.hosts for e in host.resets] == ["reboot"]

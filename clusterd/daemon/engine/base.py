@@ -17,7 +17,7 @@ from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored
 from clusterd.daemon.engine.finding_reporter import FindingReporter
 from clusterd.daemon.engine.lease_relay import LeaseRelay
 from clusterd.daemon.engine.member_addresses import MemberAddresses
-from clusterd.daemon.engine.reset_reason import record_reset
+from clusterd.daemon.engine.reset_reason import record_resets
 from clusterd.daemon.engine.runtime import Runtime
 from clusterd.daemon.engine.secret_keeper import SecretKeeper
 from clusterd.daemon.identity import NodeIdentity
@@ -33,7 +33,7 @@ from clusterd.host.guard_client import GuardClient
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.host.secret_store import SecretStore
-from clusterd.host.self_reset import read_reset_reason, set_reset_permit
+from clusterd.host.self_reset import set_reset_permit
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.watchdog import is_virtual_machine
 from clusterd.model.membership import Member, ResetAbility, WatchdogCaveat
@@ -212,22 +212,16 @@ class BaseEngine(ABC, Generic[M_co]):
         """
         paths = self._paths
         set_reset_permit(paths.guard, paths.reset_reason if paths.self_reset else None)
-        self._report_reset()
+        self._reset_report = asyncio.create_task(
+            record_resets(
+                self.identity.name, paths, self.state, self.propose, self._log
+            )
+        )
         self._guard.start()
         if not self._paths.runner.exists():  # Otherwise a lease may be running out.
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._guard_answered.wait(), GUARD_START_WAIT)
         self._runner.start()
-
-    def _report_reset(self) -> None:
-        file = self._paths.reset_reason
-        if (reason := read_reset_reason(file)) is not None:
-            names = ", ".join(reason.resources)
-            text = f"this machine has reset itself because {names} did not stop in time"
-            self._log(Note(name="self-reset", level=Level.ERROR, text=text))
-            self._reset_report = asyncio.create_task(
-                record_reset(self.identity.name, reason, file, self.state, self.propose)
-            )
 
     async def _close_helpers(self) -> None:
         await self._runner.close()

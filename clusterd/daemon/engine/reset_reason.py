@@ -1,32 +1,73 @@
 """After a boot, report why the guard has reset this machine."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from pathlib import Path
 
-from clusterd.host.self_reset import ResetReason
-from clusterd.model.format_changes import SELF_RESET_FORMAT
+from clusterd.daemon.paths import Paths
+from clusterd.host.self_reset import (
+    ResetReason,
+    read_reset_reasons,
+    save_reset_reasons,
+)
+from clusterd.model.format_changes import RESET_LIMIT_FORMAT, SELF_RESET_FORMAT
 from clusterd.model.names import NodeName
-from clusterd.node.reset_reports import REPEAT_INTERVAL
+from clusterd.model.note import Level, Note
 from clusterd.state.command import Command, ReportReset
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
+_RETRY_INTERVAL = 0.2
+"""Seconds. The report should come before the resource can start here again."""
 
-async def record_reset(
+
+async def record_resets(
     node: NodeName,
-    reason: ResetReason,
-    file: Path,
+    paths: Paths,
     state: Callable[[], Replicated],
     propose: Callable[[Command], Awaitable[Reply]],
+    log: Callable[[Note], None],
 ) -> None:
-    """Propose the reason until the history has it, then remove its file."""
-    report = ReportReset(node=node, resources=tuple(reason.resources), wall=reason.wall)
-    while True:
-        await asyncio.sleep(REPEAT_INTERVAL)
-        is_readable = state().format >= SELF_RESET_FORMAT
-        if is_readable and isinstance(await propose(report), Accepted):
-            break
+    """Propose the saved reasons until the log has them; leave room for the next."""
+    file = paths.reset_reason
+    reasons = await asyncio.to_thread(read_reset_reasons, file)
+    for each in reasons:
+        log(_note(each))
+    if reasons or (paths.self_reset and not file.exists()):
+        await _save(paths, reasons)  # An older guard has left too small a file.
+    for each in reasons:
+        while not await _is_reported(node, each, state(), propose):  # noqa: ASYNC110  # Quorum has no event.
+            await asyncio.sleep(_RETRY_INTERVAL)
+    if reasons:
+        await _save(paths, ())
+
+
+async def _is_reported(
+    node: NodeName,
+    reason: ResetReason,
+    state: Replicated,
+    propose: Callable[[Command], Awaitable[Reply]],
+) -> bool:
+    report = ReportReset(
+        node=node,
+        resources=tuple(reason.resources),
+        wall=reason.wall,
+        errors=reason.errors if state.format >= RESET_LIMIT_FORMAT else {},
+    )
+    is_readable = state.format >= SELF_RESET_FORMAT
+    return is_readable and isinstance(await propose(report), Accepted)
+
+
+async def _save(paths: Paths, reasons: Sequence[ResetReason]) -> None:
+    def save() -> None:
+        paths.reserve().use(lambda: save_reset_reasons(paths.reset_reason, reasons))
+
     with suppress(OSError):  # The log ignores a repeated report.
-        await asyncio.to_thread(file.unlink)
+        await asyncio.to_thread(save)
+
+
+def _note(reason: ResetReason) -> Note:
+    names = ", ".join(reason.resources)
+    errors = "".join(f"; stop of {e} {text}" for e, text in reason.errors.items())
+    text = f"this machine has reset itself because {names} did not stop in time{errors}"
+    return Note(name="self-reset", level=Level.ERROR, text=text)

@@ -36,6 +36,7 @@ def named_nodes(command: commands.Command) -> Iterable[NodeName] | None:
             | commands.Forget()
             | commands.ReportResetAbility()
             | commands.ReportStops()
+            | commands.ConfirmDeferrals()
             | commands.ReportRepair()
             | commands.AddMember()
             | commands.RemoveMember()

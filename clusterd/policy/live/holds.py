@@ -11,10 +11,12 @@ from clusterd.model.backoff import describe_pause, has_failed_stop, is_ignored_s
 from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
+from clusterd.model.exclusive import activating_operation
 from clusterd.model.locations import AllowedNodes, targets_by_resource
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
 from clusterd.model.remote_placement import describe_exclusion, labels_of
+from clusterd.model.reset_limit import RESETS_MAX, limited_resources
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
@@ -32,8 +34,8 @@ class HoldLocation:
 
     It also keeps a resource off a remote member that no constraint selects, keeps a
     clone off a node where its stop has failed, it has to rejoin or its start is paused,
-    corrects a promotion score, or draws a load balancer's address to a proxy that can
-    serve.
+    keeps a resource that resets hosts from starting, corrects a promotion score, or
+    draws a load balancer's address to a proxy that can serve.
     """
 
     id: str
@@ -69,6 +71,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from _failed_stop_bans(state)
     yield from _rejoin_bans(state)
     yield from _pause_bans(state)
+    yield from _reset_bans(state)
     yield from _serving_proxies(state)
     for each in corrections(state):
         yield HoldLocation(
@@ -155,6 +158,25 @@ def _pause_bans(state: ClusterState) -> Iterator[HoldLocation]:
             score=-INFINITY,
             is_hold=False,
         )
+
+
+def _reset_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    """Keep a resource that keeps resetting hosts off the nodes that do not run it."""
+    for name in limited_resources(state.status.resets):
+        if (top := state.configuration.top_of(name)) is None:
+            continue  # The state is a part of the cluster.
+        is_anonymous = isinstance(top, Clone) and not top.copies
+        for member in state.members:
+            if activating_operation(state.status.of(member.name, name)) is None:
+                yield HoldLocation(
+                    id=f"resets-{member.name}-{name}",
+                    what=f"{name} has caused {RESETS_MAX} resets within an hour",
+                    author=f"to start it again: clusterctl cleanup {name}",
+                    resource=top.name if is_anonymous else name,
+                    node=member.name,
+                    score=-INFINITY,
+                    is_hold=False,
+                )
 
 
 def _serving_proxies(state: ClusterState) -> Iterator[HoldLocation]:

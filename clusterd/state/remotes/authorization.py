@@ -9,8 +9,10 @@ import math
 from clusterd.model.attribute import NAME_MAX, AttributeChange, AttributeKind
 from clusterd.model.format_changes import (
     OBSERVED_STOPS_FORMAT,
+    ORDERED_RELEASE_FORMAT,
     RECORDED_KILLS_FORMAT,
     REPAIR_REPORT_FORMAT,
+    RESET_LIMIT_FORMAT,
     SELF_RESET_FORMAT,
 )
 from clusterd.model.membership import Member
@@ -28,6 +30,7 @@ from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import (
     ClearHold,
     Command,
+    ConfirmDeferrals,
     Record,
     RemoveMember,
     ReportRepair,
@@ -78,10 +81,18 @@ def authorize(
             knows_resets
         ):
             return command
+        case ConfirmDeferrals(node=member.name) if (
+            state.format >= ORDERED_RELEASE_FORMAT
+        ):
+            return command
         case ReportReset(node=member.name, resources=names) if knows_resets:
             names = tuple(_printable(each, NAME_MAX) for each in names[:RESULTS_MAX])
             at = _bounded_time(command.wall)
-            return ReportReset(node=member.name, resources=names, wall=at)
+            known = command.errors if state.format >= RESET_LIMIT_FORMAT else {}
+            errors = {each: _printable(known[each]) for each in names if each in known}
+            return ReportReset(
+                node=member.name, resources=names, wall=at, errors=errors
+            )
         case ReportRepair(node=member.name) if state.format >= REPAIR_REPORT_FORMAT:
             return _authorize_repair(state, command, wall)
         case _:

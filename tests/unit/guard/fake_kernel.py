@@ -26,6 +26,8 @@ class FakeKernel:
     log: list[str] = field(default_factory=list)
     valid: dict[Address, int] = field(default_factory=dict)
     leased: dict[str, float] = field(default_factory=dict)
+    kept: dict[str, float] = field(default_factory=dict)
+    errors: dict[str, str] = field(default_factory=dict)
     silenced: set[str] = field(default_factory=set)
     is_flushed: bool = False
     slow: float = 0.0
@@ -103,6 +105,10 @@ class FakeKernel:
         self.leased.update(dict.fromkeys([*ips, *pinned], seconds))
         return True
 
+    def cut_off(self, ips, pinned, kept, seconds):
+        self.kept = {} if self.is_flushed else dict.fromkeys(kept, seconds)
+        return self.renew([*ips, *kept], 0.0, pinned)
+
     def withdraw(self, ips: Iterable[str]) -> None:
         """Remove elements from the filter."""
         for ip in ips:
@@ -132,6 +138,12 @@ class FakeKernel:
 
     def unstopped(self, resources):
         return {each: self.records[each] for each in resources if each in self.records}
+
+    def stop_errors(self, resources):
+        return {each: self.errors[each] for each in resources if each in self.errors}
+
+    def announce_connection(self):
+        self.log.append("connected")
 
     def start_teardown(self, steps, start):
         self.teardown = steps

@@ -2,10 +2,18 @@
 
 import json
 import threading
+from pathlib import Path
 
 import pytest
 
-from clusterd.host.self_reset import read_reset_reason, reset_host, set_reset_permit
+from clusterd.host.self_reset import (
+    read_reset_reasons,
+    reset_host,
+    save_reset_reasons,
+    set_reset_permit,
+)
+
+BOOT = Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()
 
 
 @pytest.fixture
@@ -20,7 +28,11 @@ def test_no_reset_after_the_permit_was_withdrawn(permitted):
     set_reset_permit(socket, None)
 
     with pytest.raises(FileNotFoundError):
-        reset_host(socket, ["db"], lambda: pytest.fail("the host was reset"))
+        reset_host(socket, ["db"], {}, lambda: pytest.fail("the host was reset"))
+
+
+def reboot(file):
+    file.write_bytes(file.read_bytes().replace(BOOT, b"0" * len(BOOT)))
 
 
 def test_reason_is_saved_first_and_counts_only_in_a_later_boot(permitted):
@@ -30,13 +42,33 @@ def test_reason_is_saved_first_and_counts_only_in_a_later_boot(permitted):
     reset_host(
         socket,
         ["db"],
+        {"db": "timed out"},
         lambda: saved.update(json.loads(file.read_bytes())),
         timeout=60.0,
     )
 
-    assert read_reset_reason(file) is None
-    file.write_text(json.dumps({**saved, "boot": "earlier"}))
-    assert read_reset_reason(file).resources == ["db"]
+    assert saved["resources"] == ["db"]
+    assert read_reset_reasons(file) == []
+    reboot(file)
+    (reason,) = read_reset_reasons(file)
+    assert (reason.resources, reason.errors) == (["db"], {"db": "timed out"})
+
+
+def test_unreported_reasons_of_any_length_fit_in_the_allocated_file(permitted):
+    socket, file = permitted
+    save_reset_reasons(file, ())
+    allocated = file.stat()
+    names = [f"{number:0200}" for number in range(99)]
+
+    for _ in range(4):
+        errors = dict.fromkeys(names, "\x01" * 9999)
+        reset_host(socket, names, errors, lambda: reboot(file), timeout=60.0)
+
+    assert len(read_reset_reasons(file)) == 3
+    assert (file.stat().st_ino, file.stat().st_size) == (
+        allocated.st_ino,
+        allocated.st_size,
+    )
 
 
 def test_hanging_disk_does_not_prevent_the_reset(permitted):
@@ -46,7 +78,7 @@ def test_hanging_disk_does_not_prevent_the_reset(permitted):
         if was_reset.wait(60.0):
             has_written.set()
 
-    reset_host(permitted[0], ["db"], was_reset.set, write=write)
+    reset_host(permitted[0], ["db"], {}, was_reset.set, save=write)
 
     assert has_written.wait(60.0)
 
@@ -58,6 +90,7 @@ def test_refused_reset_leaves_no_reason(permitted):
         raise PermissionError
 
     with pytest.raises(PermissionError):
-        reset_host(socket, ["db"], refuse, timeout=60.0)
+        reset_host(socket, ["db"], {}, refuse, timeout=60.0)
 
-    assert not file.exists()
+    reboot(file)
+    assert read_reset_reasons(file) == []

@@ -5,9 +5,18 @@ import pytest
 from clusterd.model.guard_rule import ResetRule, ResetWaiver
 from clusterd.model.membership import MemberState, Proof, ResetAbility
 from clusterd.model.resource import Release as ReleaseClass
+from clusterd.model.status import Hold, HoldKind
 from clusterd.node.inputs import GuardAttached, GuardOverdue, ReleaseRequested
 from clusterd.safety.timing import BOUNDS
-from clusterd.state.command import Clear, Finalize, Release, ReportReset, ReportStops
+from clusterd.state.command import (
+    CleanUp,
+    Clear,
+    Finalize,
+    Release,
+    ReportReset,
+    ReportStops,
+    SetHold,
+)
 from clusterd.state.formats import FORMAT, FORMAT_4
 from clusterd.state.held_resources import release_bound
 from clusterd.state.reply import Refused
@@ -145,3 +154,35 @@ def test_repeated_report_of_a_reset_gives_one_history_entry():
 
     (entry,) = (e for e in world.state(N1).history if e.kind == "self-reset")
     assert entry.text.startswith("n3 reset itself: route did not stop")
+
+
+def report_reset(world, wall, node=N3):
+    errors = {"route": "failed with exit code 1: no gateway"}
+    world.request(
+        N1, ReportReset(node=node, resources=("route",), wall=wall, errors=errors)
+    )
+    world.run(1.0)
+
+
+def places(world):
+    return [name for name, each in world.computers.items() if each.active]
+
+
+@pytest.mark.parametrize(("apart", "is_limited"), [(100.0, True), (4000.0, False)])
+def test_second_reset_in_an_hour_ends_the_starts_until_a_cleanup(apart, is_limited):
+    world = cluster()
+    for node, wall in ((N1, WALL - apart), (N2, WALL)):
+        report_reset(world, wall, node)
+
+    assert places(world) == [N3]
+    (found,) = problems(world)
+    assert found["kind"] == "caused-reset"
+    assert "no gateway" in found["cause"]
+    assert (found["severity"] == "error") is is_limited
+    world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
+    world.run(5.0)
+    assert bool(places(world)) is not is_limited
+
+    world.request(N1, CleanUp(resource="route"))
+    world.until(lambda: places(world))
+    assert "caused-reset" not in [each["kind"] for each in problems(world)]

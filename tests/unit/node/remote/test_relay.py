@@ -26,6 +26,7 @@ from clusterd.state.command import (
     ChangeSessions,
     ClearHold,
     Command,
+    ConfirmDeferrals,
     Record,
     RemoveMember,
     ReportRepair,
@@ -282,4 +283,5 @@ def test_few_command_types_are_allowed_when_they_name_the_sender() -> None:
         ReportReset,
         ReportResetAbility,
         ReportStops,
+        ConfirmDeferrals,
     }

@@ -431,12 +431,17 @@ def _switch_writer(cluster):
 
 
 def _format_5_commands(cluster):
-    """Yield the other commands of format 5."""
+    """Yield the other commands of formats 5 and 6."""
     wall, session = cluster.wall, cluster.replicated.member("n1").session
     yield commands.ReportResetAbility(node="n1", ability=ResetAbility.READY)
     for is_overdue in (True, False):
         yield commands.ReportStops(node="n1", session=session, is_overdue=is_overdue)
-    yield commands.ReportReset(node="n1", resources=("worker",), wall=wall)
+    errors = {"worker": "failed with exit code 1: busy"}
+    yield commands.ReportReset(
+        node="n1", resources=("worker",), wall=wall, errors=errors
+    )
+    yield commands.CleanUp(resource="worker", wall=wall)
+    yield commands.ConfirmDeferrals(node="n1", session=session, as_of=1)
     yield commands.ReportRepair(node="n1", instance="vip", cause="removed", wall=wall)
     finding = Finding("host-address", "vip", "the address is up outside the cluster")
     for found in ([finding], []):

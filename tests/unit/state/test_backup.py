@@ -36,7 +36,7 @@ NOT_SAVED = {
     " excludes_format_5"
     " resets_by_default unique_id",
     Status: "history fail_counts moves rollouts removed promotions killed rejoins"
-    " replications"
+    " replications resets"
     " preferred notifications",
     BalancerState: "revision version instances addresses writers reports removed"
     " cookie_key switchovers",

@@ -164,6 +164,7 @@ class LeaseEnforcer:
         self._reported_stuck: Sequence[str] = ()
         self._retry_at = 0.0
         self._is_waiver_requested = False
+        self._starved_for: tuple[list[str], bool] | None = None
         self._statistics = Statistics()
         self.events: list[JsonObject] = []
 
@@ -202,6 +203,21 @@ class LeaseEnforcer:
             if (self._stuck_addresses or self._needed) and now >= self._retry_at:
                 self._remove_addresses()
             self._advance()
+        if self.watchdog:
+            self._explain_starving()
+
+    def _explain_starving(self) -> None:
+        """Keep the saved reason for a reset by the watchdog up to date."""
+        release = self._release
+        if self._needs_reset and self._starved_for and self._starved_for[1]:
+            return
+        names = [] if release is None else release.overdue
+        if self._needs_reset and release is not None:
+            names = release.class_fence
+        reason = names, self._needs_reset and bool(names)
+        if reason != self._starved_for:
+            self._starved_for = reason
+            self._host.expect_reset(names, is_class_fence=reason[1])
 
     @property
     def is_overdue(self) -> bool:

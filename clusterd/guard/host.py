@@ -12,7 +12,7 @@ from clusterd.host.guard_protocol import encode, stops_object
 from clusterd.host.interpreter import module_command
 from clusterd.host.killing import kill_pass
 from clusterd.host.owned_objects import OwnedObjects
-from clusterd.host.self_reset import reboot, reset_host
+from clusterd.host.self_reset import ExpectedReset, reboot, reset_host
 from clusterd.host.stop_records import StopRecords
 from clusterd.model.guard_rule import StopStep
 from clusterd.netlink.addresses import Address
@@ -29,6 +29,7 @@ class LocalHost:
         self._owned_objects = OwnedObjects.beside(socket)
         self._records = StopRecords.beside(socket)
         self._freezer = ProcessFreezer(cgroups, self._owned_objects)
+        self._reasons = ExpectedReset(socket)
         self._teardown: int | None = None
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
@@ -93,6 +94,11 @@ class LocalHost:
             footprint = self._owned_objects.footprints.read(instance)
             return footprint is not None and footprint.ends_by_force
         return False
+
+    def expect_reset(self, resources: Sequence[str], *, is_class_fence: bool) -> None:
+        """Save why the watchdog is starved, without waiting; empty: it is fed again."""
+        errors = self._records.errors(resources)
+        self._reasons.save(resources, errors, is_class_fence=is_class_fence)
 
     def reset(self, resources: Sequence[str]) -> None:
         """Reset the host because these have not stopped. Raises OSError."""

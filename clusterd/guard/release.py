@@ -68,6 +68,9 @@ class Host(Protocol):
     def ends_by_force(self, instance: str) -> bool:
         """Return whether the node has found nothing of it that `kill` leaves."""
 
+    def expect_reset(self, resources: Sequence[str], *, is_class_fence: bool) -> None:
+        """Save why the watchdog is starved, without waiting; empty: it is fed again."""
+
     def reset(self, resources: Sequence[str]) -> None:
         """Reset the host because these have not stopped. Raises OSError."""
 
@@ -201,15 +204,29 @@ class SessionRelease:
         return any(self._rules[name] == GuardRule.FENCE for name in self._unstopped)
 
     @property
+    def class_fence(self) -> list[str]:
+        """The resources that only a reset is certain to end."""
+        return [name for name, rule in self._rules.items() if rule == GuardRule.FENCE]
+
+    @property
     def is_overdue(self) -> bool:
         """Whether the watchdog must be starved for now."""
-        if self.survivors or (self._has_failed and self._has_watchdog):
-            return True
-        return any(
-            self._rules[name] == GuardRule.UNKNOWN
-            or (self._rules[name] == GuardRule.STOP and self._now >= self._limit(name))
+        return bool(self.overdue) or (self._has_failed and self._has_watchdog)
+
+    @property
+    def overdue(self) -> list[str]:
+        """The resources for which the watchdog must be starved for now."""
+        has_failed = self._has_failed and self._has_watchdog
+        late = (
+            name
             for name in self._unstopped
+            if self._rules[name] == GuardRule.UNKNOWN
+            or (
+                self._rules[name] == GuardRule.STOP
+                and (has_failed or self._now >= self._limit(name))
+            )
         )
+        return list(dict.fromkeys((*map(_resource, self.survivors), *late)))
 
     @property
     def wants_waiver(self) -> bool:

@@ -1,4 +1,4 @@
-"""Reset this host with reboot(2), and keep the reason for the next boot.
+"""Reset this host with reboot(2), and keep the reason of any reset for the next boot.
 
 The guard resets only with the permit that a daemon with `--self-reset` leaves beside
 its socket. The permit is a symbolic link to the file in which to save the reason.
@@ -12,7 +12,7 @@ import os
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +41,8 @@ class ResetReason:
     boot: str
     errors: Mapping[str, str] = field(default_factory=dict)
     """How the last stop of some of the resources ended."""
+    is_class_fence: bool = False
+    """No stop has failed: the watchdog was starved because of the resources' class."""
 
 
 def set_reset_permit(guard_socket: Path, reason_file: Path | None) -> None:
@@ -102,12 +104,7 @@ def reset_host(
 ) -> None:
     """Save the reason and call `restart`, which is `reboot`. Raises OSError."""
     file = _permit(guard_socket).readlink()
-    reason = ResetReason(
-        resources=resources[:_NAMES_MAX],
-        wall=wall_time(),
-        boot=_boot_id(),
-        errors={e: errors[e][:_ERROR_LENGTH] for e in list(errors)[:_ERRORS_MAX]},
-    )
+    reason = _new_reason(resources, errors)
 
     def explain() -> None:
         try:
@@ -122,6 +119,42 @@ def reset_host(
     except OSError:
         _run_briefly(lambda: save(file, read_reset_reasons(file)), timeout)
         raise
+
+
+class ExpectedReset:
+    """Keeps the reason for a reset by the watchdog on disk, while that is starved."""
+
+    def __init__(self, guard_socket: Path) -> None:
+        self._permit = _permit(guard_socket)
+        self._reasons: list[ResetReason] = []
+        self._lock = threading.Lock()
+
+    def save(
+        self,
+        resources: Sequence[str],
+        errors: Mapping[str, str],
+        *,
+        is_class_fence: bool,
+    ) -> None:
+        """Replace the reason of this boot, or without resources remove it."""
+        reason = replace(_new_reason(resources, errors), is_class_fence=is_class_fence)
+        self._reasons = [reason] if resources else []
+        _run_briefly(self._write, 0.0)
+
+    def _write(self) -> None:
+        with self._lock:
+            file = self._permit.readlink()
+            if self._reasons or _boot_id().encode() in file.read_bytes():
+                save_reset_reasons(file, [*read_reset_reasons(file), *self._reasons])
+
+
+def _new_reason(resources: Sequence[str], errors: Mapping[str, str]) -> ResetReason:
+    return ResetReason(
+        resources=resources[:_NAMES_MAX],
+        wall=wall_time(),
+        boot=_boot_id(),
+        errors={e: errors[e][:_ERROR_LENGTH] for e in list(errors)[:_ERRORS_MAX]},
+    )
 
 
 def read_reset_reasons(file: Path) -> list[ResetReason]:
@@ -140,6 +173,7 @@ def _parse_reason(found: Mapping[str, Any]) -> ResetReason:
         wall=float(found["wall"]),
         boot=found["boot"],
         errors={name: str(text) for name, text in found.get("errors", {}).items()},
+        is_class_fence=found.get("is_class_fence") is True,
     )
 
 

@@ -11,6 +11,7 @@ from typing import TypeAlias, assert_never
 
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import RunnerAttached, RunnerLost
+from clusterd.model.format_changes import SELF_RESET_FORMAT
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level
 from clusterd.model.resource import Release
@@ -297,15 +298,22 @@ class Computer:
 
     def _reboot(self, resources: Sequence[str]) -> None:
         """Reset the machine for the guard, and keep the reason for the next boot."""
-        host, wall = self.host, self.clock.wall(self.loop.now)
+        host = self.host
         assert host is not None, "its guard is running"
         self.observer.resetting(self.name, resources, host.stops.started)
+        self._save_reason(resources)
+        host.after(self._rng.between(0.001, RESET_MAX), partial(self._reset, "guard"))
+
+    def _save_reason(self, resources: Sequence[str]) -> None:
+        wall = self.clock.wall(self.loop.now)
         report = ReportReset(node=self.name, resources=tuple(resources), wall=wall)
         self._reset_reports.append(report)
-        host.after(self._rng.between(0.001, RESET_MAX), partial(self._reset, "guard"))
 
     def _reset(self, by: str = "watchdog") -> None:
         self.log(f"the {by} resets the machine")
+        state = self.daemon.machine.state if self.daemon else Replicated()
+        if self.host and self.host.starved_for and state.format >= SELF_RESET_FORMAT:
+            self._save_reason(self.host.starved_for)
         self.power_off()
         self.loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), self.boot)
 

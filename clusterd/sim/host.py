@@ -50,6 +50,8 @@ class Host:
     """Until when this host can reach each address that is cut off from the network."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
     stops: RememberedStops = field(default_factory=RememberedStops)
+    starved_for: list[str] = field(default_factory=list)
+    """The resources whose stops keep the guard from feeding the watchdog."""
     kernel: Freezer = field(default_factory=Freezer)
     """Frozen while the whole machine is paused, and killed with its power."""
 

@@ -178,6 +178,10 @@ class SimulatedHost:
         del instance
         return False
 
+    def expect_reset(self, resources: Sequence[str], *, is_class_fence: bool) -> None:
+        """Note the stops for which the watchdog is starved."""
+        self._host.starved_for[:] = () if is_class_fence else resources
+
     def reset(self, resources: Sequence[str]) -> None:
         """Reset the machine."""
         host = self._host

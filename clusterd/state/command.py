@@ -568,6 +568,8 @@ class ReportReset:
     wall: float
     errors: Mapping[str, str] = field(default_factory=dict)
     """How the last stop of each resource ended (format 6)."""
+    is_class_fence: bool = False
+    """The watchdog has reset it because of their release class (format 6)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

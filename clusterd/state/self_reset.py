@@ -53,8 +53,7 @@ def report_reset(state: Replicated, command: ReportReset) -> tuple[Replicated, R
     errors = command.errors
     event = entry(
         "self-reset",
-        f"{command.node} reset itself: {abbreviate(command.resources)} did not stop in"
-        " time after the node's lease had ended",
+        f"{command.node} reset itself: {describe_reset(command)}",
         command.wall,
         node=command.node,
         cause="; ".join(f"stop of {name} {text}" for name, text in errors.items()),
@@ -66,9 +65,17 @@ def report_reset(state: Replicated, command: ReportReset) -> tuple[Replicated, R
     )
     if is_known:
         return state, Accepted(index=state.index)
-    if state.format >= RESET_LIMIT_FORMAT:
+    if state.format >= RESET_LIMIT_FORMAT and not command.is_class_fence:
         state = _count(state, command)
     return accept(state, replace(event, subjects=command.resources))
+
+
+def describe_reset(report: ReportReset) -> str:
+    """Return why the node has reset itself."""
+    names = abbreviate(report.resources)
+    if report.is_class_fence:
+        return f"its lease ended while it held {names}, of release class `fence`"
+    return f"{names} did not stop in time after the node's lease had ended"
 
 
 def _count(state: Replicated, command: ReportReset) -> Replicated:

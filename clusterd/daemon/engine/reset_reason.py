@@ -1,8 +1,9 @@
-"""After a boot, report why the guard has reset this machine."""
+"""After a boot, report why the guard or the watchdog has reset this machine."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from clusterd.daemon.paths import Paths
 from clusterd.host.self_reset import (
@@ -16,6 +17,7 @@ from clusterd.model.note import Level, Note
 from clusterd.state.command import Command, ReportReset
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
+from clusterd.state.self_reset import describe_reset
 
 _RETRY_INTERVAL = 0.2
 """Seconds. The report should come before the resource can start here again."""
@@ -31,29 +33,39 @@ async def record_resets(
     """Propose the saved reasons until the log has them; leave room for the next."""
     file = paths.reset_reason
     reasons = await asyncio.to_thread(read_reset_reasons, file)
-    for each in reasons:
-        log(_note(each))
+    reports = [_report(node, each) for each in reasons]
+    for each in reports:
+        errors = "".join(f"; stop of {e} {text}" for e, text in each.errors.items())
+        text = f"this machine has reset itself: {describe_reset(each)}{errors}"
+        log(Note(name="self-reset", level=Level.ERROR, text=text))
     if reasons or (paths.self_reset and not file.exists()):
         await _save(paths, reasons)  # An older guard has left too small a file.
-    for each in reasons:
-        while not await _is_reported(node, each, state(), propose):  # noqa: ASYNC110  # Quorum has no event.
+    for each in reports:
+        while not await _is_reported(each, state(), propose):  # noqa: ASYNC110  # Quorum has no event.
             await asyncio.sleep(_RETRY_INTERVAL)
     if reasons:
         await _save(paths, ())
 
 
-async def _is_reported(
-    node: NodeName,
-    reason: ResetReason,
-    state: Replicated,
-    propose: Callable[[Command], Awaitable[Reply]],
-) -> bool:
-    report = ReportReset(
+def _report(node: NodeName, reason: ResetReason) -> ReportReset:
+    return ReportReset(
         node=node,
         resources=tuple(reason.resources),
         wall=reason.wall,
-        errors=reason.errors if state.format >= RESET_LIMIT_FORMAT else {},
+        errors=reason.errors,
+        is_class_fence=reason.is_class_fence,
     )
+
+
+async def _is_reported(
+    report: ReportReset,
+    state: Replicated,
+    propose: Callable[[Command], Awaitable[Reply]],
+) -> bool:
+    if state.format < RESET_LIMIT_FORMAT:
+        if report.is_class_fence:
+            return bool(state.members)  # This format cannot say that.
+        report = replace(report, errors={})
     is_readable = state.format >= SELF_RESET_FORMAT
     return is_readable and isinstance(await propose(report), Accepted)
 
@@ -64,10 +76,3 @@ async def _save(paths: Paths, reasons: Sequence[ResetReason]) -> None:
 
     with suppress(OSError):  # The log ignores a repeated report.
         await asyncio.to_thread(save)
-
-
-def _note(reason: ResetReason) -> Note:
-    names = ", ".join(reason.resources)
-    errors = "".join(f"; stop of {e} {text}" for e, text in reason.errors.items())
-    text = f"this machine has reset itself because {names} did not stop in time{errors}"
-    return Note(name="self-reset", level=Level.ERROR, text=text)

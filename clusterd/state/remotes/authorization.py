@@ -85,18 +85,25 @@ def authorize(
             state.format >= ORDERED_RELEASE_FORMAT
         ):
             return command
-        case ReportReset(node=member.name, resources=names) if knows_resets:
-            names = tuple(_printable(each, NAME_MAX) for each in names[:RESULTS_MAX])
-            at = _bounded_time(command.wall)
-            known = command.errors if state.format >= RESET_LIMIT_FORMAT else {}
-            errors = {each: _printable(known[each]) for each in names if each in known}
-            return ReportReset(
-                node=member.name, resources=names, wall=at, errors=errors
-            )
+        case ReportReset(node=member.name) if knows_resets:
+            return _authorize_reset(state, command)
         case ReportRepair(node=member.name) if state.format >= REPAIR_REPORT_FORMAT:
             return _authorize_repair(state, command, wall)
         case _:
             return _forbidden(member, "change the cluster or another node")
+
+
+def _authorize_reset(state: Replicated, report: ReportReset) -> ReportReset:
+    names = tuple(_printable(e, NAME_MAX) for e in report.resources[:RESULTS_MAX])
+    errors = {e: _printable(report.errors[e]) for e in names if e in report.errors}
+    is_new = state.format >= RESET_LIMIT_FORMAT
+    return ReportReset(
+        node=report.node,
+        resources=names,
+        wall=_bounded_time(report.wall),
+        errors=errors if is_new else {},
+        is_class_fence=report.is_class_fence and is_new,
+    )
 
 
 def _authorize_repair(

@@ -45,6 +45,7 @@ class FakeKernel:
     frozen: set[str] = field(default_factory=set)
     can_freeze: bool = True
     forcible: set[str] = field(default_factory=set)
+    starved_for: tuple[list[str], bool] | None = None
     can_reset: bool = True
     resets: list[tuple[float, list[str]]] = field(default_factory=list)
 
@@ -154,6 +155,9 @@ class FakeKernel:
 
     def ends_by_force(self, instance):
         return instance in self.forcible
+
+    def expect_reset(self, resources, *, is_class_fence):
+        self.starved_for = (resources, is_class_fence)
 
     def reset(self, resources):
         if not self.can_reset:

@@ -163,3 +163,21 @@ def test_refused_reset_is_logged_and_the_failed_stop_is_reported():
     *_, trouble, released = guard.enforcer.events
     assert "db may run twice: cannot reset the host" in trouble["text"]
     assert released["left"] == ["db"]
+
+
+def test_reason_for_starving_the_watchdog_is_saved_until_the_stop_succeeds():
+    guard = Guard(watchdog=6.0)
+
+    guard.run(104.0)
+    assert guard.kernel.starved_for == (["db"], False)
+    guard.run(120.0, "succeeds")
+
+    assert guard.kernel.starved_for == ([], False)
+
+
+def test_reset_for_class_fence_keeps_its_reason_after_the_stop():
+    guard = Guard(rule="fence", watchdog=6.0)
+
+    guard.run(104.0, "succeeds")
+
+    assert guard.kernel.starved_for == (["db"], True)

@@ -7,11 +7,13 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.self_reset import (
+    ExpectedReset,
     read_reset_reasons,
     reset_host,
     save_reset_reasons,
     set_reset_permit,
 )
+from scripts.lab.waiting import wait_until
 
 BOOT = Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()
 
@@ -69,6 +71,19 @@ def test_unreported_reasons_of_any_length_fit_in_the_allocated_file(permitted):
         allocated.st_ino,
         allocated.st_size,
     )
+
+
+def test_reason_of_a_watchdog_is_saved_and_withdrawn(permitted):
+    socket, file = permitted
+    save_reset_reasons(file, ())
+    expected = ExpectedReset(socket)
+
+    expected.save(["db"], {}, is_class_fence=True)
+    wait_until("the reason", lambda: BOOT in file.read_bytes())
+    assert json.loads(file.read_bytes())["is_class_fence"]
+    expected.save([], {}, is_class_fence=False)
+
+    wait_until("its removal", lambda: json.loads(file.read_bytes()) == {})
 
 
 def test_hanging_disk_does_not_prevent_the_reset(permitted):

@@ -186,3 +186,13 @@ def test_second_reset_in_an_hour_ends_the_starts_until_a_cleanup(apart, is_limit
     world.request(N1, CleanUp(resource="route"))
     world.until(lambda: places(world))
     assert "caused-reset" not in [each["kind"] for each in problems(world)]
+
+
+def test_reset_for_class_fence_is_explained_and_not_counted():
+    world = cluster()
+    report = ReportReset(node=N3, resources=("route",), wall=WALL, is_class_fence=True)
+
+    world.request(N3, report)
+
+    assert "of release class `fence`" in world.state(N1).history[-1].text
+    assert not world.state(N1).status.resets

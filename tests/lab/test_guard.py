@@ -16,7 +16,9 @@ import pytest
 
 from clusterd.host.stop_records import StopRecord, StopRecords
 from clusterd.netlink.nftables import GUARDED_AFTER_LEASE
+from clusterd.runner.settings import Settings
 from clusterd.safety.timing import BOUNDS
+from scripts.lab.waiting import wait_until
 from tests.lab.guard_process import (
     GuardProcess,
     count_marked,
@@ -429,8 +431,10 @@ def test_address_that_a_stop_needs_answers_only_its_own_host(
     hosts: TwoHosts, guard: GuardProcess, ip: str, tmp_path: Path
 ) -> None:
     gate = tmp_path / "gate"
-    os.mkfifo(gate)
-    stop = ("/bin/sh", "-c", f"read line <{gate}")
+    settings = Settings(socket=tmp_path / "runner.sock", scratch=tmp_path / "scratch")
+    settings.create_directories()
+    settings.save()
+    stop = ("/bin/sh", "-c", f"touch {gate}; while [ -e {gate} ]; do sleep 0.1; done")
     records = StopRecords.beside(guard.path)
     records.write(StopRecord(instance="hook", command=stop, environment={}))
     daemon, until = guard.connect(), boottime() + 1.0
@@ -441,12 +445,13 @@ def test_address_that_a_stop_needs_answers_only_its_own_host(
     assert guard.connect().hold(ip) == {"ok": True}
     own_ping = ["ip", "netns", "exec", hosts.server, "ping", "-c1", "-W1", ip]
 
-    with hosts.watch(ip) as seen, gate.open("w") as release:  # Waits for the stop.
+    with hosts.watch(ip) as seen:
+        wait_until("the stop", gate.exists)
         assert not _responds_to_ping(hosts, ip)
         time.sleep(GUARDED_AFTER_LEASE)
         subprocess.run(own_ping, check=True, capture_output=True)
-        release.write("go\n")
+        gate.unlink()
 
     daemon.wait_for_event("released")
     assert not hosts.has(ip)
-    assert max(each.at for each in seen) < until + BOUNDS.kernel_filter
+    assert all(each.at < until + BOUNDS.kernel_filter for each in seen)

@@ -21,6 +21,7 @@ FRESH_WITHIN = 2.0
 
 
 HOLD_PHRASES = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
+_HELD_STATES = {"stop": "stopped", "demote": "demoted", "unmanage": "unmanaged"}
 
 
 def is_silent(node: NodeDocument, document: StatusDocument) -> bool:
@@ -76,7 +77,7 @@ def hold_subject(hold: HoldDocument) -> str:
     elif hold["node"]:
         what = f"node {hold['node']} {kind}"
     else:
-        what = f"{hold['resource'] or 'cluster'} {kind}"
+        what = f"{hold['resource'] or 'cluster'} {_HELD_STATES.get(kind, kind)}"
     return what
 
 

@@ -80,11 +80,15 @@ class ComparisonDocument(TypedDict):
 
 
 class ApplyAnswer(ComparisonDocument):
-    """The result of `config-apply`. If `ok` is false, nothing was changed."""
+    """The result of `config-apply`. If `ok` is false, nothing was changed.
+
+    `undo` is the opposite command, if the request has set or ended a hold.
+    """
 
     version: int
     index: int
     changed: bool
+    undo: NotRequired[str]
 
 
 class ConfigVersionDocument(TypedDict):

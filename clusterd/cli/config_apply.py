@@ -62,12 +62,14 @@ config_command = combine(
 class ApplyAnswer(ComparisonDocument):
     """The result of applying a configuration, or of a dry run.
 
-    `settled` is true if the command waited for the cluster to settle.
+    `settled` is true if the command waited for the cluster to settle. `undo` is the
+    opposite command, if this one has set or ended a hold.
     """
 
     version: int
     index: int
     changed: bool
+    undo: NotRequired[str]
     settled: NotRequired[bool | None]
 
 
@@ -287,7 +289,9 @@ def _report_result(
             session.write(f"{applied}. {waited.summary()}")
         else:
             session.write(f"{applied}; settled after {format_seconds(waited.seconds)}.")
-        if response["base"]:
+        if "undo" in response:
+            session.inform(f"To undo: {response['undo']}")
+        elif response["base"]:
             session.inform(f"To undo: clusterctl config rollback {response['base']}")
     else:
         session.write(f"Configuration v{response['version']} is unchanged.")

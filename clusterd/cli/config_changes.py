@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import cast
+from typing import NamedTuple, cast
 
 import click
 
@@ -41,16 +41,26 @@ class UpdateOptions(ConfigEditOptions):
     meta: tuple[str, ...]
 
 
+class HoldRequest(NamedTuple):
+    """A command such as `stop` or `start`, and its resources; none for the cluster."""
+
+    verb: str
+    resources: tuple[str, ...] = ()
+
+
 def edit_config(
     session: Session,
     edit: Callable[[str], str | Iterable[Edit]],
     options: ConfigEditOptions,
     check: PreviewCheck | None = None,
+    *,
+    hold: Callable[[str], HoldRequest] | None = None,
 ) -> int:
     """Edit the configuration, apply it and return the exit code. Raises ApiError.
 
     `edit` takes the text and returns the new text or a list of edits. `check` sees the
     preview and may reject it. If a draft is active, the draft is edited instead.
+    Otherwise `hold` takes the text too, and returns the hold to set or end with it.
     """
     name = active_draft()
     if name is not None:
@@ -58,7 +68,14 @@ def edit_config(
         return update_draft(session, draft, edit_text(draft.text, edit), options)
     current = fetch_config(session, options["if_version"])
     text = edit_text(current["text"], edit)
-    return submit_config(session, text, current["version"], options, check)
+    return submit_config(
+        session,
+        text,
+        current["version"],
+        options,
+        check,
+        hold=hold and hold(current["text"]),
+    )
 
 
 def declare_nodes(session: Session, text: str) -> Iterator[Edit]:
@@ -89,6 +106,8 @@ def submit_config(
     base: int,
     options: ConfigEditOptions,
     check: PreviewCheck | None = None,
+    *,
+    hold: HoldRequest | None = None,
 ) -> int:
     """Apply a text that is based on version `base`. Raises ApiError."""
     args: dict[str, Json] = {
@@ -97,6 +116,9 @@ def submit_config(
         "if_version": base,
         "message": options["message"] or _command_summary(),
     }
+    if hold is not None:  # An older daemon ignores these, and only stores the text.
+        args["hold"], args["hold_resources"] = hold.verb, [*hold.resources]
+        args["hold_message"] = options["message"]
     return apply_text(session, args, options, check)
 
 

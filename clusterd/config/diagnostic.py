@@ -78,6 +78,7 @@ class Code(Enum):
         "C181",
         "A node has an unusable program, a closed port or another manager.",
     )
+    HELD = ("C185", "A hold overrides the text, or the text ends a stop or the like.")
 
     @property
     def number(self) -> str:

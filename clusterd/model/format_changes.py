@@ -177,3 +177,6 @@ accordingly. Before, the guard removed addresses and killed class `process` firs
 RESET_LIMIT_FORMAT = 6
 """A self-reset is recorded with the agents' errors, and counts against the resources
 that caused it. Before, it only had a history entry."""
+HELD_SETTINGS_FORMAT = 6
+"""`stop`, `demote` and `unmanage` set holds, which keep their setting in force. Before,
+they only edited the configuration, so the next text without the setting ended them."""

@@ -30,6 +30,10 @@ class HoldKind(Enum):
     """A shutdown lock: the resource may start only on the node that was shut down."""
     CONSTRAINT = "constraint"
     """A location constraint that a tool created with `cibadmin` (log format 2)."""
+    STOP = "stop"
+    """With the next two: see `model.held_settings` (log format 6)."""
+    DEMOTE = "demote"
+    UNMANAGE = "unmanage"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,7 +41,8 @@ class Hold:
     """A lasting operator request, with its author, reason and wall-clock period.
 
     STANDBY needs a node. MAINTENANCE takes a node, a resource, or neither (the whole
-    cluster). BAN, PIN and WAIT need both. CONSTRAINT needs a resource.
+    cluster). BAN, PIN and WAIT need both. CONSTRAINT, DEMOTE and UNMANAGE need a
+    resource. STOP takes a resource, or none (the whole cluster).
     """
 
     kind: HoldKind

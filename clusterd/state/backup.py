@@ -12,6 +12,7 @@ from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import RESTORE_KEEPS_SCORES_FORMAT
+from clusterd.model.held_settings import setting_holds, with_holds
 from clusterd.model.membership import Member
 from clusterd.model.names import ResourceName
 from clusterd.model.promotion import score_names
@@ -22,7 +23,9 @@ from clusterd.model.user import User
 from clusterd.state.command import ConfirmRestore, Restore
 from clusterd.state.configuration import VERSIONS_KEPT, after_configuration_change
 from clusterd.state.files import keep_used_agents
+from clusterd.state.held_settings import carry, replace_setting_holds
 from clusterd.state.history import accept, entry
+from clusterd.state.load_balancers.api_records import declared_configuration
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 from clusterd.state.secrets import with_revisions
@@ -140,6 +143,7 @@ def restore(state: Replicated, command: Restore) -> tuple[Replicated, Reply]:
         balancers=_restored_balancers(state, saved),
         restored=record,
     )
+    changed = replace(changed, configuration=with_holds(saved.configuration, holds))
     changed = with_revisions(keep_used_agents(state, changed), command.secrets)
     text = f"backup of cluster {saved.cluster} restored"
     event = entry("restored", text, command.wall, author=command.author)
@@ -210,7 +214,8 @@ def _restored_versions(
 def _restored_holds(state: Replicated, saved: Replicated) -> list[Hold]:
     """Keep the holds of nodes that the backup does not know, and all constraints.
 
-    DRBD's fence handler may have set a constraint since the backup.
+    DRBD's fence handler may have set a constraint since the backup. A stop, demotion or
+    `unmanage` stays too, because only the opposite command ends it.
     """
     current = constraint_holds(state.status)
     kept = [
@@ -225,7 +230,9 @@ def _restored_holds(state: Replicated, saved: Replicated) -> list[Hold]:
         if each.node is None or state.member(each.node) is not None
         if each.constraint is None or each.constraint.id not in current
     ]
-    return [*kept, *added]
+    declared = declared_configuration(saved)
+    lasting = carry(setting_holds(state.status.holds), state.configuration, declared)
+    return [*replace_setting_holds([*kept, *added], [*setting_holds(added), *lasting])]
 
 
 def _has_resource(configuration: Configuration, hold: Hold) -> bool:

@@ -71,6 +71,9 @@ class Configure:
     wall: float = 0.0
     adopted: tuple[ResourceName, ...] = ()
     """The API's load balancers that the text takes over; it keeps others (format 2)."""
+    set_holds: tuple[Hold, ...] = ()
+    """With `ended_holds`: changes of the holds that keep a setting (format 6)."""
+    ended_holds: tuple[Hold, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.exclusive import activating_operation, release_of
+from clusterd.model.held_settings import SETTING_KINDS, with_holds
 from clusterd.model.isolation import started_without_quorum
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -25,6 +26,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.formats import FORMAT_2, FORMAT_3, uses_release_stop
+from clusterd.state.held_settings import describe_changes, holds_after
 from clusterd.state.history import accept, entry
 from clusterd.state.hosts import hosts_of
 from clusterd.state.load_balancers import api_records
@@ -73,7 +75,9 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         )
     if state.format < FORMAT_2 and command.configuration.load_balancers:
         return state, _BALANCERS_NOT_FINALIZED
-    new = api_records.with_api_balancers(state, command.configuration, command.adopted)
+    holds = holds_after(state, command)
+    declared = with_holds(command.configuration, holds)
+    new = api_records.with_api_balancers(state, declared, command.adopted)
     if isinstance(new, Refused):
         return state, new
     if refused := refuse_orphans(state, new) or _refuse_exclusive(state, new):
@@ -90,15 +94,17 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         state,
         cluster=state.cluster if name == Configuration().cluster_name else name,
         configuration=new,
+        status=replace(state.status, holds=holds),
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
         api_balancers=tuple(
             each for each in state.api_balancers if each.name not in command.adopted
         ),
     )
     changed = after_configuration_change(changed, state.configuration)
+    held = describe_changes(state.status.holds, holds)
     event = entry(
         "configured",
-        f"configuration v{version.version}",
+        f"configuration v{version.version}{held and f' ({held})'}",
         command.wall,
         author=command.author,
         cause=command.message,
@@ -358,6 +364,7 @@ def _matches(hold: Hold, command: ClearHold) -> bool:
     return (
         command.kind in (None, hold.kind)
         and hold.constraint is None
+        and hold.kind not in SETTING_KINDS
         and command.node in (None, hold.node)
         and command.resource in (None, hold.resource)
         # "online n1" must not end a hold of the whole cluster or of a resource.

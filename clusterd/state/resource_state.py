@@ -10,6 +10,7 @@ from enum import Enum
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Ticket
+from clusterd.model.held_settings import covering_hold
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -28,6 +29,7 @@ from clusterd.state.replicated import Replicated
 _ACTIVE_CODES = frozenset(
     {ExitCode.SUCCESS, ExitCode.PROMOTED, ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED}
 )
+_UNMANAGED = "unmanaged (set in config)"
 _ACTIVATING = frozenset({"start", "migrate_from"})
 _DEACTIVATING = frozenset({"stop", "migrate_to"})
 
@@ -77,7 +79,12 @@ def _settled(history: NodeHistory) -> Presence:
 def why_unmanaged(top: Resource, replicated: Replicated) -> str:
     """Return why the cluster leaves a top-level resource alone; empty if managed."""
     chain = [top.meta, replicated.configuration.resource_defaults]
-    return _why_unmanaged(names_within(top), chain, replicated)
+    why = _why_unmanaged(names_within(top), chain, replicated)
+    if why != _UNMANAGED:
+        return why
+    holds = replicated.status.holds
+    hold = covering_hold(replicated.configuration, holds, HoldKind.UNMANAGE, top.name)
+    return why if hold is None else f"unmanaged{attribution(hold)}"
 
 
 def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> bool:
@@ -95,6 +102,9 @@ def why_stopped(top: Resource, replicated: Replicated) -> str:
         return "the cluster is stopped; to start it: clusterctl cluster start"
     role = top.meta.target_role or configuration.resource_defaults.target_role
     if role is Role.STOPPED:
+        holds = replicated.status.holds
+        if hold := covering_hold(configuration, holds, HoldKind.STOP, top.name):
+            return f"stopped{attribution(hold)}"
         return "disabled (target role stopped)"
     ticket = _missing_ticket(names_within(top), replicated)
     return f"ticket {ticket} is not granted" if ticket else ""
@@ -127,7 +137,7 @@ def _why_unmanaged(
             return "maintenance (set in config)"
     for meta in chain:
         if meta.is_managed is not None:
-            return "" if meta.is_managed else "unmanaged (set in config)"
+            return "" if meta.is_managed else _UNMANAGED
     return ""
 
 

@@ -7,6 +7,7 @@ it is.
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 
+from clusterd.model.held_settings import ending_command
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
@@ -384,6 +385,8 @@ def _undo(hold: Hold) -> str:
             return f"clusterctl resource unban {hold.resource} --constraint {name}"
         case HoldKind.PIN | HoldKind.WAIT:
             return f"clusterctl resource unpin {hold.resource} {hold.node}"
+        case HoldKind.STOP | HoldKind.DEMOTE | HoldKind.UNMANAGE:
+            return ending_command(hold)
 
 
 def history_document(entry: HistoryEntry) -> HistoryDocument:

@@ -71,6 +71,19 @@ PLAY = """\
         names:
           [preview, apply, again, drain, drained, back, look, mistake, hidden, invalid]
 """
+NIGHTLY_PLAY = """\
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - clusterd.ha.clusterd_config:
+        src: FOLDER/cluster.yaml
+        wait: 20
+        clusterctl: FOLDER/clusterctl
+      register: apply
+    - ansible.builtin.copy:
+        dest: FOLDER/results.json
+        content: "{{ {'apply': apply} | to_json }}"
+"""
 
 
 @pytest.fixture
@@ -81,8 +94,10 @@ def node() -> Iterator[LocalDaemon]:
         yield node
 
 
-def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
-    """Run the playbook; return each task's result by its registered name."""
+def _played(
+    node: LocalDaemon, folder: Path, play: str = PLAY
+) -> dict[str, dict[str, object]]:
+    """Run a playbook; return each task's result by its registered name."""
     collections = folder / "ansible_collections/clusterd"
     collections.mkdir(parents=True)
     (collections / "ha").symlink_to(ROOT / "packaging/ansible")
@@ -90,7 +105,7 @@ def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
     program = folder / "clusterctl"
     program.write_text(f'#!/bin/sh\nexec {sys.executable} -c "{CLUSTERCTL}" "$@"\n')
     program.chmod(0o755)
-    (folder / "play.yaml").write_text(PLAY.replace("FOLDER", str(folder)))
+    (folder / "play.yaml").write_text(play.replace("FOLDER", str(folder)))
     done = subprocess.run(
         [
             Path(sys.executable).with_name("ansible-playbook"),
@@ -145,3 +160,22 @@ def test_playbook_is_idempotent_and_supports_check_mode(
     assert isinstance(status, dict)
     assert status["resources"][0]["state"] == "started"
     assert 'no node "n7". Did you mean n1?' in str(results["mistake"]["msg"])
+
+
+def test_playbook_leaves_stopped_resources_stopped(
+    node: LocalDaemon, tmp_path: Path
+) -> None:
+    assert node.apply(CONFIGURATION).returncode == 0
+    node.must("resource", "stop", "one", "--wait", "-m", "new schema")
+    node.must("cluster", "stop", "--wait", "-m", "power work")
+
+    result = _played(node, tmp_path, NIGHTLY_PLAY)["apply"]
+
+    assert not result["changed"]
+    assert "power work" in str(result["warnings"])
+    reasons = [each["message"] for each in node.status()["holds"]]
+    assert reasons == ["new schema", "power work"]
+    node.must("cluster", "start", "--wait")
+    assert node.resource("one")["state"] == "stopped"
+    node.must("resource", "start", "one", "--wait")
+    assert node.resource("one")["state"] == "started"

@@ -30,6 +30,13 @@ from clusterd.api.config_checks import (
 )
 from clusterd.api.context import RequestContext, refuse_on_witness
 from clusterd.api.errors import RequestRefusedError, request_error, usage_error
+from clusterd.api.held_settings import (
+    HoldRequest,
+    Verb,
+    undo_command,
+    warn_about_holds,
+    with_request,
+)
 from clusterd.api.member_names import match_members
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit
@@ -63,6 +70,7 @@ from clusterd.config.redaction import (
     parameters,
 )
 from clusterd.model.configuration import Configuration
+from clusterd.model.held_settings import with_holds
 from clusterd.model.names import ResourceName
 from clusterd.model.pair import is_pair
 from clusterd.model.secrets import HIDDEN, is_secret
@@ -82,6 +90,9 @@ from clusterd.views.new_checks import with_passing_checks
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import changed_protection
 from clusterd.wire.codec import to_data
+
+_UNNAMED = "configuration"
+"""The file name in the diagnostics of a text that has none."""
 
 methods = MethodGroup("Configuration")
 _loading = partial(
@@ -176,8 +187,12 @@ async def diff_config(
         if loaded.configuration is None:
             return _comparison(state, loaded, ok=False)
         new = readable(loaded.configuration, state.format)
+        command = Configure(
+            text=text, configuration=new, adopted=_resource_names(adopt)
+        )
+        loaded = warn_about_holds(loaded, file or _UNNAMED, state, command)
         return await _preview(
-            context, state, loaded, new, adopt, with_configuration=with_configuration
+            context, state, loaded, command, with_configuration=with_configuration
         )
     old = await _load_version(context, state, version)
     if old.configuration is None:
@@ -222,12 +237,20 @@ async def apply_config(
     message: str = "",
     with_configuration: bool = False,
     dry_run: bool = False,
+    hold: Verb | None = None,
+    hold_resources: Texts = (),
+    hold_message: str = "",
 ) -> ApplyAnswer:
     """Replace the configuration, or with `dry_run` only preview the result.
 
     The result also has the keys of `config-diff`. If `ok` is false, nothing was changed
     and `diagnostics` gives the reasons. The load balancers of the Octavia API, listed
     in `api_load_balancers`, are kept, except that `text` takes over those in `adopt`.
+
+    The holds of `stop`, `demote` and `unmanage` override `text`. `hold` is one of
+    these verbs, or `start`, `promote` or `manage`. It sets or ends a hold on
+    `hold_resources`, or without them on the cluster. To end a hold, `text` must not
+    have its setting.
     """
     state = context.state()
     loaded = await _load_request(context, text, file, adopt)
@@ -250,22 +273,32 @@ async def apply_config(
     )
     if command.base is not None:
         simulate_commands(state, [command])  # Report a conflict before planning.
+    request = hold and HoldRequest(
+        verb=hold,
+        resources=_resource_names(hold_resources),
+        reason=one_line(hold_message),
+    )
+    command = with_request(state, command, request)
+    loaded = warn_about_holds(loaded, file or _UNNAMED, state, command, request)
     old = declared_configuration(state)
     if (
-        new == old
-        and not command.adopted
+        with_holds(new, state.status.holds) == old
+        and not (command.adopted or command.set_holds or command.ended_holds)
         and _declarations(new) == _declarations(old)
         and state.versions
         and text == state.versions[-1].text
     ):
         return _unchanged(_comparison(state, loaded, ok=True), state)
     response = await _preview(
-        context, state, loaded, new, adopt, with_configuration=with_configuration
+        context, state, loaded, command, with_configuration=with_configuration
     )
     if dry_run:
         context.require_quorum()
         return _unchanged(response, state)
-    return _applied(response, await context.commit(command), changed=True)
+    answer = _applied(response, await context.commit(command), changed=True)
+    if undo := undo_command(command):
+        answer["undo"] = undo
+    return answer
 
 
 @_loading("target-role", Role.ADMIN, web=Web.CLUSTER)
@@ -274,18 +307,12 @@ async def set_target_role(
 ) -> ChangeAnswer:
     """Stop a resource and keep it stopped, or without `stopped` let it start again.
 
-    Like `clusterctl resource stop` and `start`, this sets or removes the meta attribute
-    `target-role` in the configuration text, and stores a new version.
+    Like `clusterctl resource stop` and `start`, this sets or ends a hold, sets or
+    removes `target-role` in the configuration text, and stores a new version.
     """
     state = context.state()
     old = state.versions[-1].text if state.versions else ""
     text = _with_target_role(state, old, resource, "stopped" if stopped else None)
-    if text == old:
-        words = (
-            "is already set to stop" if stopped else "has no `target-role` to remove"
-        )
-        nothing = Change(summary=(f"{resource} {words}",))
-        return await run_change(context, lambda *_: nothing)
     loaded = await _load_text(context, text, f"version {state.version}")
     if loaded.configuration is None:
         raise request_error(
@@ -302,6 +329,15 @@ async def set_target_role(
         or f"resource {'stop' if stopped else 'start'} {resource}",
         wall=context.backend.now_wall(),
     )
+    verb = Verb.STOP if stopped else Verb.START
+    request = HoldRequest(verb=verb, resources=(resource,), reason=one_line(message))
+    command = with_request(state, command, request)
+    if text == old and not (command.set_holds or command.ended_holds):
+        words = (
+            "is already set to stop" if stopped else "has no `target-role` to remove"
+        )
+        nothing = Change(summary=(f"{resource} {words}",))
+        return await run_change(context, lambda *_: nothing)
     words = "stays stopped until it is started" if stopped else "may run again"
     edit = Change(commands=(command,), summary=(f"{resource} {words}",))
     return await run_change(context, lambda *_: edit)
@@ -338,6 +374,7 @@ async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:
     text = state.versions[-1].text
     loaded = await _load_text(context, text, f"version {state.version}")
     new = loaded.configuration if loaded.suits_node else None
+    new = new and with_holds(new, state.status.holds)
     old = declared_configuration(state)
     if new is not None and new != old:  # This version reads the text differently.
         new = with_declarations(old, new)
@@ -366,11 +403,13 @@ def _declarations(configuration: Configuration) -> list[tuple[object, ...]]:
 
 
 def _unchanged(found: ComparisonDocument, state: Replicated) -> ApplyAnswer:
-    return {**found, "version": state.version, "index": state.index, "changed": False}
+    now = Accepted(index=state.index, detail=state.version)
+    return _applied(found, now, changed=False)
 
 
 def _applied(found: ComparisonDocument, by: Accepted, *, changed: bool) -> ApplyAnswer:
-    return {**found, "version": by.detail, "index": by.index, "changed": changed}
+    answer = {**found, "version": by.detail, "index": by.index, "changed": changed}
+    return cast("ApplyAnswer", answer)
 
 
 def _resource_names(names: Texts) -> tuple[ResourceName, ...]:
@@ -380,7 +419,7 @@ def _resource_names(names: Texts) -> tuple[ResourceName, ...]:
 async def _load_request(
     context: RequestContext, text: str, file: str, adopt: Texts
 ) -> Loaded:
-    file = file or "configuration"
+    file = file or _UNNAMED
     loaded = await _load_text(context, text, file)
     if context.previous_reply() is not None:
         return loaded  # An adoption cannot be checked again once it is committed.
@@ -460,16 +499,15 @@ async def _preview(
     context: RequestContext,
     state: Replicated,
     loaded: Loaded,
-    new: Configuration,
-    adopt: Texts,
+    command: Configure,
     *,
     with_configuration: bool,
 ) -> ComparisonDocument:
+    new = command.configuration
     is_trusted = may_see_parameters(context.caller)
     secret = set() if is_trusted else await _secret_names(context, state)
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
-    command = Configure(text="", configuration=planned, adopted=_resource_names(adopt))
-    simulated = simulate_commands(state, [command])
+    simulated = simulate_commands(state, [replace(command, configuration=planned)])
     try:
         assumed = with_passing_checks(simulated, state.configuration)
         plan: list[str] | None = await preview_lines(context, assumed)
@@ -490,7 +528,8 @@ async def _preview(
     if with_configuration:
         owned = split(state.configuration, kept)[1]
         owned = owned if is_trusted else hide_private_fields(owned)
-        whole = merge(new, owned) if kept else new
+        held = with_holds(new, simulated.status.holds)
+        whole = merge(held, owned) if kept else held
         response["configuration"] = to_data(whole, Configuration)
     return response
 

@@ -11,7 +11,7 @@ from clusterd.api.responses import (
 )
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_apply import ConfigEditOptions, config_command
-from clusterd.cli.config_changes import edit_config
+from clusterd.cli.config_changes import HoldRequest, edit_config
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session
@@ -28,25 +28,38 @@ _STOP_ALL: Path = ("cluster", "properties", "stop-all")
 def stop(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Stop all resources, in dependency order; the nodes stay in the cluster.
 
-    Use this before a planned power cut, for example. It sets the property `stop-all`,
-    so it stays in effect across reboots until `cluster start`.
+    Use this before a planned power cut, for example. It sets the property `stop-all`
+    and a hold, which `status` shows. Only `cluster start` ends the stop; a reboot,
+    `config apply`, a rollback or a restore does not.
 
     Examples:
       clusterctl cluster stop --dry-run
       clusterctl cluster stop --wait -m "power cut in hall 2"
     """
-    return edit_config(session, lambda _: [Put(_STOP_ALL, "true")], options)
+    return edit_config(
+        session,
+        lambda _: [Put(_STOP_ALL, "true")],
+        options,
+        hold=lambda _: HoldRequest("stop"),
+    )
 
 
 @click.command(cls=Command)
 @config_command
 def start(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
-    """Start the resources again after `cluster stop`.
+    """Start the resources again after `cluster stop`, or remove `stop-all`.
+
+    A resource that was stopped with `resource stop` stays stopped.
 
     Examples:
       clusterctl cluster start --wait
     """
-    return edit_config(session, lambda _: [Drop(_STOP_ALL)], options)
+    return edit_config(
+        session,
+        lambda _: [Drop(_STOP_ALL)],
+        options,
+        hold=lambda _: HoldRequest("start"),
+    )
 
 
 @click.command(cls=Command)

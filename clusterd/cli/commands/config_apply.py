@@ -31,6 +31,8 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
     FILE may `include` other files and define `variables`, so that one configuration can
     serve several environments.
 
+    Holds stay in force, such as those of `cluster stop` and `resource stop`.
+
     Warnings and the protection of resources are shown where they are new or have
     changed. `config validate` and `status -o wide` show all.
 

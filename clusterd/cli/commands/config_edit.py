@@ -131,6 +131,8 @@ def rollback(
 ) -> int:
     """Roll back to configuration VERSION; this creates a new version.
 
+    Holds stay in force, such as those of `cluster stop` and `resource stop`.
+
     Examples:
       clusterctl config log                     list the versions
       clusterctl config rollback 12 --dry-run   preview the change

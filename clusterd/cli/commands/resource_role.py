@@ -1,6 +1,7 @@
-"""`clusterctl resource` commands that set `target-role` or `managed`."""
+"""`clusterctl resource` commands that set `target-role` or `managed`, with a hold."""
 
 from collections.abc import Iterator
+from functools import partial
 from typing import Unpack
 
 import click
@@ -8,7 +9,7 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_apply import ConfigEditOptions, config_command
-from clusterd.cli.config_changes import edit_config
+from clusterd.cli.config_changes import HoldRequest, edit_config
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import complete_resources
 from clusterd.cli.preview_documents import ComparisonDocument
@@ -44,7 +45,7 @@ def _meta_command(
                 _require_promotable(text, names)
             return _meta_edits(text, names, field, value)
 
-        return edit_config(session, edit, options)
+        return edit_config(session, edit, options, hold=partial(_request, name, names))
 
     return command
 
@@ -52,7 +53,7 @@ def _meta_command(
 def _require_promotable(text: str, names: tuple[str, ...]) -> None:
     """Raise CommandLineError unless all these resources are promotable."""
     document = YamlDocument.of(text)
-    for name in (found for each in names for found in match_resources(text, each)):
+    for name in _matches(text, names):
         require_resource(text, name)
         places = [
             *(("clones", each, "promotable") for each in related_resources(text, name)),
@@ -65,15 +66,23 @@ def _require_promotable(text: str, names: tuple[str, ...]) -> None:
 def _meta_edits(
     text: str, names: tuple[str, ...], field: str, value: str | None
 ) -> Iterator[Edit]:
-    for name in (found for each in names for found in match_resources(text, each)):
+    for name in _matches(text, names):
         yield meta_edit(text, name, field, value)
+
+
+def _request(verb: str, names: tuple[str, ...], text: str) -> HoldRequest:
+    return HoldRequest(verb, _matches(text, names))
+
+
+def _matches(text: str, names: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(found for each in names for found in match_resources(text, each))
 
 
 start = _meta_command(
     "start",
     "target-role",
     None,
-    """Start resources that were stopped or demoted.
+    """Start resources that were stopped or demoted, by a command or by `target-role`.
 
     Examples:
       clusterctl resource start api
@@ -98,6 +107,9 @@ def stop(
 ) -> int:
     """Stop resources and keep them stopped until `resource start`.
 
+    This sets `target-role` and a hold, which `status` shows. `config apply`, a rollback
+    or a restore does not end the stop.
+
     Examples:
       clusterctl resource stop api -m "new schema"
       clusterctl resource stop 'api-*'     quote patterns
@@ -107,7 +119,7 @@ def stop(
 
     def edit(text: str) -> Iterator[Edit]:
         if safe:
-            found = [name for each in names for name in match_resources(text, each)]
+            found = _matches(text, names)
             targets.update(*(related_resources(text, each) for each in found))
         return _meta_edits(text, names, "target-role", "stopped")
 
@@ -123,7 +135,10 @@ def stop(
             hint = "to see all resulting actions, use --dry-run without --safe"
             raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
-    return edit_config(session, edit, options, reject_side_effects if safe else None)
+    check = reject_side_effects if safe else None
+    return edit_config(
+        session, edit, options, check, hold=partial(_request, "stop", names)
+    )
 
 
 promote = _meta_command(
@@ -142,6 +157,8 @@ demote = _meta_command(
     "target-role",
     "unpromoted",
     """Demote all instances of a promotable clone and keep them unpromoted.
+
+    This is a hold, which lasts until `resource promote` or `resource start`.
 
     Examples:
       clusterctl resource demote db-clone -m "restoring a backup"
@@ -164,8 +181,8 @@ unmanage = _meta_command(
     "false",
     """Prevent the cluster from starting or stopping resources; monitors continue.
 
-    For a temporary change with a reason shown in `status`, use `clusterctl maintenance
-    on --resource`.
+    This is a hold, which lasts until `resource manage`. To pause the monitors too, or
+    for a limited time, use `clusterctl maintenance on --resource`.
 
     Examples:
       clusterctl resource unmanage db

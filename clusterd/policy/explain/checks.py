@@ -61,6 +61,8 @@ class Checks:
 
     def _enabled(self) -> Check:
         subject, leaf = Subject.ENABLED, self.leaf
+        if held := self.describer.stop_hold(leaf):
+            return _fails(subject, held.text, held.rule, held.source)
         if self.w.options.stop_all:
             return _fails(subject, "all resources are disabled", "PLC-31")
         if leaf.meta.get("target-role", "").lower() == "stopped":

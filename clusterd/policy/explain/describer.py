@@ -27,6 +27,9 @@ class Describer(Protocol):
     def unavailable(self, node: Node) -> Reason | None:
         """Return why a node cannot run any resource, or None (PLC-10)."""
 
+    def stop_hold(self, leaf: Resource) -> Reason | None:
+        """Return the hold that keeps a resource stopped, or None."""
+
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return why a resource is unmanaged."""
 
@@ -67,6 +70,11 @@ class CibDescriber:
         """Return the node's state if it is unavailable (PLC-10)."""
         text = _state_of(node)
         return Reason(text=text, rule="PLC-10") if text else None
+
+    def stop_hold(self, leaf: Resource) -> Reason | None:
+        """Return None: a CIB has no holds."""
+        del leaf
+        return None
 
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return why the resource is unmanaged, according to its flags (PLC-161)."""

@@ -65,6 +65,10 @@ class LiveDescriber:
         """Return the state of the member, or the hold with its author."""
         return self._causes.placement.unavailable(node) or self._cib.unavailable(node)
 
+    def stop_hold(self, leaf: Resource) -> Reason | None:
+        """Return the hold that keeps the resource stopped, with its author, or None."""
+        return self._causes.placement.stop_hold(leaf)
+
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return the hold with its author, or the failure that blocks it."""
         notes = self._causes.placement.notes(leaf)

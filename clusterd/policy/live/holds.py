@@ -12,6 +12,7 @@ from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.model.configuration import NodeSettings
 from clusterd.model.exclusive import activating_operation
+from clusterd.model.held_settings import covering_hold, describe_hold
 from clusterd.model.locations import AllowedNodes, targets_by_resource
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Reason
@@ -308,6 +309,16 @@ def primitives_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]
     for top in state.configuration.resources if held else ():
         _collect(top, None, held, found)
     return found
+
+
+def held_setting(
+    state: ClusterState, kind: HoldKind, name: ResourceName
+) -> Reason | None:
+    """Return who has stopped or unmanaged a resource and why, or None."""
+    hold = covering_hold(state.configuration, state.status.holds, kind, name)
+    if hold is None:
+        return None
+    return Reason(text=describe_hold(hold), rule="D11", source=_attribution(hold))
 
 
 def _collect(

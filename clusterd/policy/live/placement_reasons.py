@@ -8,11 +8,13 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.reason import Reason, ScorePart, check_failure
 from clusterd.model.rule_matching import expressions_in
 from clusterd.model.score import INFINITY, score_text
+from clusterd.model.status import HoldKind
 from clusterd.policy.assign.nodes import assigned_nodes
 from clusterd.policy.live.context import DecisionContext, base_name
 from clusterd.policy.live.failure_reasons import ban_text, open_failures, standby_text
 from clusterd.policy.live.holds import (
     cluster_maintenance,
+    held_setting,
     hold_locations,
     maintenance,
     primitives_in_maintenance,
@@ -158,9 +160,16 @@ class PlacementReasons:
             text = f"{new.name} has fewer resources"
         return Reason(text=text, rule="PLC-33")
 
+    def stop_hold(self, resource: Resource) -> Reason | None:
+        """Return the hold that keeps a primitive stopped, or None."""
+        state = self.context.state
+        return held_setting(state, HoldKind.STOP, base_name(resource))
+
     def why_nowhere(self, resource: Resource) -> list[Reason]:
         """Return why a primitive cannot run on any node, the main reason first."""
         w, notes = self.context.world, self.notes(resource)
+        if held := self.stop_hold(resource):
+            return [held]
         if w.options.stop_all:
             text = "all resources are disabled"
             return [Reason(text=text, rule="PLC-31", source="stop_all")]
@@ -202,7 +211,9 @@ class PlacementReasons:
         elif is_true(resource.meta.get("maintenance")) and held is None:
             yield Reason(text="maintenance (set in config)", rule="INP-45")
         elif resource.meta.get("is-managed") == "false":
-            yield Reason(text="unmanaged (set in config)", rule="INP-45")
+            state, name = self.context.state, base_name(resource)
+            unmanaged = held_setting(state, HoldKind.UNMANAGE, name)
+            yield unmanaged or Reason(text="unmanaged (set in config)", rule="INP-45")
         for node in resource.active:
             reason = maintenance(self.context.state, NodeName(node.name))
             if reason is not None:

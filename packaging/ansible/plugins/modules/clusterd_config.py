@@ -7,6 +7,7 @@ short_description: Apply a clusterd configuration
 description:
   - Replaces the configuration of the cluster if it differs, ignoring formatting.
   - In check mode it reports the changes and the actions the cluster would take.
+  - Holds such as that of C(clusterctl cluster stop) stay in force, with a warning.
 options:
   content:
     description: The configuration as YAML text. Either this or O(src). Never logged.
@@ -65,6 +66,8 @@ from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
 )
 
 HIDDEN = "***"
+HELD = "C185"
+"""The code of the warnings about stops; unlike others, they quote no parameter."""
 RESOURCES = ("resource", "group", "clone", "bundle")
 PUBLIC_FIELDS = ("agent", "members", "resource", "operations", "meta", "utilization")
 
@@ -111,6 +114,9 @@ def main() -> None:
         words += ["--if-version", str(params["if_version"])]
     mode = ["--dry-run"] if module.check_mode else waiting(params["wait"])
     answer = call(module, *words, *mode, stdin=text)
+    for each in answer["diagnostics"]:
+        if each["code"] == HELD:
+            module.warn(f"{each['message']}; {each['hint']}")
     module.exit_json(
         changed=bool(answer["changes"]),
         version=answer["version"],

@@ -173,9 +173,10 @@ def _restart(words: str, program: str) -> Steps:
 
 def _stop(section: str, name: str) -> Steps:
     path = f"config/{section}/{name}/meta/target-role"
+    hold = f"holds/stop {name}"
     return lambda _: [
-        Step(line=f"resource stop {name}", changes={path: "stopped"}),
-        Step(line=f"resource start {name}", changes={path: None}),
+        Step(line=f"resource stop {name}", changes={path: "stopped", hold: True}),
+        Step(line=f"resource start {name}", changes={path: None, hold: None}),
     ]
 
 

@@ -10,8 +10,9 @@ from lxml import html
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
-from clusterd.state.command import Evict, SetHold
+from clusterd.state.command import Configure, Evict, SetHold
 from clusterd.state.history import entry
+from clusterd.state.load_balancers.api_records import declared_configuration
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.backend import FakeBackend
 from tests.fakes.web_site import serve_site
@@ -378,6 +379,21 @@ def test_cluster_in_maintenance_is_not_called_healthy(tmp_path):
     assert "The cluster is in maintenance Resources are not" in text(page, "health")
     assert "End maintenance" in text(page, "health")
     assert "6 of 6 unmanaged" in text(page, "resource-counts")
+
+
+def test_stopped_cluster_shows_who_asked_and_why(tmp_path):
+    backend = scenes.healthy()
+    hold = Hold(kind=HoldKind.STOP, author="bob", message="power work")
+    declared = declared_configuration(backend.replicated)
+    backend.commit(Configure(text="", configuration=declared, set_holds=(hold,)))
+    backend.settle()
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(), "/")
+
+    assert "The cluster is stopped" in text(page, "health")
+    for words in ("cluster stopped", "by bob", "power work", "cluster start"):
+        assert words in text(page, "holds")
 
 
 def test_resource_that_may_run_twice_is_shown_before_the_details(sites, tmp_path):

@@ -11,11 +11,14 @@ from functools import cache
 
 from clusterd.membership.machine import MembershipMachine
 from clusterd.membership.peers import Peer
+from clusterd.model.exclusive import activating_operation
 from clusterd.model.format_changes import SKIPPED_SESSIONS_FORMAT
+from clusterd.model.guard_rule import GuardRule
 from clusterd.model.helper import Helper
 from clusterd.model.membership import (
     DAEMON_STOPPED,
     LEASE_ENDED,
+    LEFT_UNFINISHED,
     Member,
     MemberState,
     Proof,
@@ -23,13 +26,16 @@ from clusterd.model.membership import (
 )
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release as ReleaseClass
+from clusterd.model.status import is_drained_for_reboot
 from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
 from clusterd.safety.timing import Timing, remote_timing
+from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
 from clusterd.state.formats import FORMAT_3
 from clusterd.state.held_resources import (
     effective_watchdog,
+    guard_rules,
     held_resources,
     release_bound,
 )
@@ -111,10 +117,24 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     reason = f"heartbeat timeout after {age:.1f} s of silence"
     if age <= limit:
         reason = f"heartbeat timeout of {limit:.1f} s on a majority of the voters"
-    if context.membership.peers.get(member.name).is_exiting:
+    is_exiting = context.membership.peers.get(member.name).is_exiting
+    is_leaving = is_exiting or is_drained_for_reboot(context.state.status, member.name)
+    if is_leaving and _has_unfinished_stop(context.state, member):
+        reason = LEFT_UNFINISHED
+    elif is_exiting:
         reason = DAEMON_STOPPED
     return Evict(
         node=member.name, session=member.session, reason=reason, wall=context.wall
+    )
+
+
+def _has_unfinished_stop(state: Replicated, member: Member) -> bool:
+    """Tell whether the log lacks a stop that the lease's end cannot replace."""
+    return any(
+        rule not in (GuardRule.KERNEL, GuardRule.PROCESS, GuardRule.SUSPENDED)
+        and (history := state.status.of(member.name, name)) is not None
+        and (activating_operation(history) is not None or is_active(history))
+        for name, rule in guard_rules(state, member.name).items()
     )
 
 

@@ -46,6 +46,8 @@ LEASE_ENDED = "its lease ended"
 """`Member.reason` of a node that gave up its lease before anyone had missed it."""
 DAEMON_STOPPED = "its daemon was stopped"
 """`Member.reason` of a node that announced its exit (`EXIT_NOTICE_FORMAT`)."""
+LEFT_UNFINISHED = "its daemon ended before its resources had stopped"
+"""`Member.reason` of a drained or exiting node that held more than a kill ends."""
 
 
 class WatchdogCaveat(Enum):

@@ -147,6 +147,8 @@ class TakeoverView:
     """It has yet to ask the tie-breaker or a fence device."""
     is_partner_on: bool = False
     """The partner sends heartbeats, which are dropped because the two logs differ."""
+    is_partner_stopped: bool = False
+    """The partner's service was stopped, so its machine is probably running."""
 
     def accepts_confirmation(self, *, has_override: bool) -> bool:
         """Tell whether `confirm-off` lets the node continue."""
@@ -167,6 +169,10 @@ class TakeoverView:
             f"start or reconnect {name}",
             f"clusterctl node confirm-off {name}",
         )
+        if self.is_partner_stopped:
+            back = (
+                f"clusterd was stopped on {name}: run `systemctl start clusterd` there"
+            )
         if Way.CONFIRMATION in self.ways:
             return f"{back}; if you are certain that {name} is off: {command}"
         if Way.OVERRIDE in self.ways:

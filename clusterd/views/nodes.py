@@ -7,9 +7,15 @@ does not hide everything else.
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from clusterd.model.drain import SERVICE_STOP
+from clusterd.model.drain import is_service_stopped
 from clusterd.model.fencing import Fencing, FencingState
-from clusterd.model.membership import LEASE_ENDED, Member, MemberState, Proof
+from clusterd.model.membership import (
+    LEASE_ENDED,
+    LEFT_UNFINISHED,
+    Member,
+    MemberState,
+    Proof,
+)
 from clusterd.model.names import NodeName
 from clusterd.model.status import is_drained_for_reboot
 from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
@@ -131,11 +137,13 @@ def _absence(member: Member, state: Replicated) -> _NodeProblem:
     is_voluntary = is_reported and member.reason == LEASE_ENDED
     if member.state is MemberState.OFFLINE and is_voluntary:
         planned = "it shut down or lost its lease, and released its resources"
-    elif member.state is MemberState.OFFLINE and is_drained_for_reboot(
-        state.status, name
+    elif (
+        member.state is MemberState.OFFLINE
+        and member.reason != LEFT_UNFINISHED
+        and is_drained_for_reboot(state.status, name)
     ):
         planned = "it was put in standby for a reboot"
-        if any((e.node, e.message) == (name, SERVICE_STOP) for e in state.status.holds):
+        if is_service_stopped(state.status, name):
             planned = "its service was stopped"
     return _NodeProblem(
         member=member,

@@ -15,7 +15,12 @@ from clusterd.model.exclusive import release_of
 from clusterd.model.helper import Helper
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.load_balancer import Pool, PoolMember
-from clusterd.model.membership import DAEMON_STOPPED, Member, MemberState
+from clusterd.model.membership import (
+    DAEMON_STOPPED,
+    LEFT_UNFINISHED,
+    Member,
+    MemberState,
+)
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Resource, Role, primitives_of
 from clusterd.model.rollout import Rollout, RolloutPhase
@@ -89,7 +94,7 @@ class PlannedWork:
     def expects(self, node: str) -> bool:
         """Tell whether `node` may be absent: it is joining, restarting or rebooting."""
         member = self._state.member(NodeName(node))
-        if member is None:
+        if member is None or member.reason == LEFT_UNFINISHED:
             return False
         if member.state is MemberState.PENDING:
             return self._is_within(member.since_wall, RETURN_LIMIT)

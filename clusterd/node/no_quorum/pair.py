@@ -15,6 +15,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits
 from clusterd.membership.heartbeat import LinkMessage, Renew
 from clusterd.model.agent import AgentName
+from clusterd.model.drain import is_service_stopped
 from clusterd.model.format_changes import OVERRIDE_FORMAT, PAIR_FORMAT
 from clusterd.model.lineage import Lineage, have_forked, missed_override
 from clusterd.model.membership import Member
@@ -367,6 +368,7 @@ class Pair:
             is_early=mode in (Mode.ROUND_OPEN, Mode.ASKING)
             and not self._is_lost(partner, context),
             is_partner_on=self._overrides.is_heard(context),
+            is_partner_stopped=is_service_stopped(context.state.status, partner.name),
         )
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:

@@ -35,6 +35,9 @@ def main() -> None:
     """Run the daemon until it is stopped."""
     if not __debug__:
         sys.exit("clusterd requires Python assertions: do not run it with python -O")
+    if sys.argv[1:2] == ["guard"]:
+        import_module("clusterd.guard.supervisor").main(sys.argv[2:])
+        return
     if sys.argv[1:2] and sys.argv[1] in SUBCOMMANDS:
         # A separate program: it imports the CLI, which the daemon must not load.
         runpy.run_module("clusterd.installer", run_name="__main__")

@@ -15,6 +15,7 @@ SUBCOMMANDS = {
     "install": "install the systemd units and manual pages; start the service",
     "uninstall": "stop the service and remove those files; keep the data",
     "drain": "move the resources away; the units run this when they stop",
+    "guard": "supervise the self-fencing process; clusterd-guard.service runs this",
     "try": "start a temporary cluster on this machine, without root",
     "examples": "print the directory with the example configurations",
 }

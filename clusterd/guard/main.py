@@ -16,6 +16,7 @@ from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.handover import mark_serving, yield_to_successor
 from clusterd.guard.host import LocalHost
 from clusterd.guard.host_network import HostNetwork
+from clusterd.guard.registration import EXIT_ALREADY_RUNNING, register, unregister
 from clusterd.guard.server import IDLE_TIMEOUT, Server, listen
 from clusterd.guard.state_file import StateFile
 from clusterd.guard.watchdog import WatchdogFeeder
@@ -28,8 +29,6 @@ from clusterd.host.watchdog import Watchdog
 from clusterd.netlink.addresses import AddressManager
 from clusterd.netlink.nftables import LeaseFilter
 
-EXIT_ALREADY_RUNNING = 3
-"""Exit status if another guard holds the socket's lock."""
 _BUSY_RETRIES, _BUSY_INTERVAL = 10, 0.005
 
 
@@ -51,12 +50,28 @@ def main(arguments: Sequence[str]) -> int:
             return EXIT_ALREADY_RUNNING
         stop = _stop_socket()
         server = _build_server(options, lease_filter)
+        _register(path, arguments)
         mark_serving(lock)
         handover.confirm()
     for message in missing:
         _log(message)
-    server.run(stop, partial(yield_to_successor, lock))
+
+    def hand_over(deadline: float | None) -> bool:
+        has_successor = yield_to_successor(lock, deadline)
+        if not has_successor:  # It may have registered before it was killed.
+            _register(path, arguments)
+        return has_successor
+
+    server.run(stop, hand_over)
+    unregister(path)
     return 0
+
+
+def _register(path: Path, arguments: Sequence[str]) -> None:
+    try:
+        register(path, arguments)
+    except OSError as error:
+        _log(f"clusterd-guard.service cannot supervise this process: {error}")
 
 
 def _build_server(

@@ -17,7 +17,10 @@ COMMAND_TIMEOUT = 5.0
 """Seconds for each command; they all run in parallel."""
 MAX_OUTPUT_CHARACTERS = 1_000_000
 """Longer output is cut at the start, to keep the newest lines."""
-_JOURNAL = "journalctl --unit=clusterd --lines=5000 --no-pager --output=short-iso"
+_JOURNAL = (
+    "journalctl --unit=clusterd --unit=clusterd-guard --lines=5000 --no-pager"
+    " --output=short-iso"
+)
 _PROGRAMS = (
     "uname -a",
     "uptime",

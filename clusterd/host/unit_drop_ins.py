@@ -13,6 +13,8 @@ from clusterd.host.unit_files import drop_in_directory
 
 DROP_IN = "~~~~clusterd.conf"
 DAEMON_UNIT = "clusterd.service"
+DRAIN_UNIT = "clusterd-drain.service"
+GUARD_UNIT = "clusterd-guard.service"
 
 _SUFFIX = "~clusterd.conf"
 _LEGACY = "50-clusterd.conf"

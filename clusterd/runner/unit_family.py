@@ -13,7 +13,7 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
 from clusterd.host.cgroups import cgroup_mount_point, is_populated
-from clusterd.host.unit_drop_ins import DAEMON_UNIT, is_resource
+from clusterd.host.unit_drop_ins import DAEMON_UNIT, DRAIN_UNIT, GUARD_UNIT, is_resource
 from clusterd.host.unit_files import TRIGGER_KINDS
 from clusterd.host.units import UnitFacts
 from clusterd.runner.evidence.launchers import programs_in, script_lines, words_of
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 UP = ("active", "reloading", "refreshing")
 DOWN = ("inactive", "failed")
-CLUSTER_UNITS = frozenset({DAEMON_UNIT, "clusterd-drain.service"})
+CLUSTER_UNITS = frozenset({DAEMON_UNIT, GUARD_UNIT, DRAIN_UNIT})
 
 _WANTS = ("Wants", "Requires", "BindsTo", "Upholds")
 _WANTED_BY = ("WantedBy", "RequiredBy", "BoundBy", "UpheldBy")

@@ -30,7 +30,7 @@ from clusterd.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500
 """The number of history entries that the cluster keeps."""
-UNIT = "clusterd.service"
+UNITS = ("clusterd.service", "clusterd-guard.service")
 _since_option = click.option(
     "--since", metavar="TIME",
     help="Begin at a time of day (06:00), or this long ago (2h).",
@@ -288,7 +288,8 @@ def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> 
     if program is None:
         hint = "the daemon logs to stderr; check where that is redirected"
         raise api_error("E-NO-JOURNAL", "this machine has no systemd journal", hint)
-    command = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
+    command = [program, *(word for each in UNITS for word in ("--unit", each))]
+    command += ["--output", "short-iso", "--lines", str(lines)]
     command += ["--follow"] if follow else ["--no-pager"]
     command += [f"--since={since}"] if since else []
     command += [f"--grep={pattern}"] if pattern else []

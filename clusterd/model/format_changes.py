@@ -180,3 +180,6 @@ that caused it. Before, it only had a history entry."""
 HELD_SETTINGS_FORMAT = 6
 """`stop`, `demote` and `unmanage` set holds, which keep their setting in force. Before,
 they only edited the configuration, so the next text without the setting ended them."""
+SERVICE_REPORT_FORMAT = 6
+"""A member's health data names its systemd units that are not enabled or not running.
+Before, peers were not told."""

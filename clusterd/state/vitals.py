@@ -58,6 +58,10 @@ class Vitals:
     """From a full member (log format 4)."""
     has_cgroups: bool = True
     """A cgroup v2 hierarchy is mounted (log format 5)."""
+    is_service_disabled: bool = False
+    """The daemon runs as clusterd.service, which is not enabled (log format 6)."""
+    inactive_units: tuple[str, ...] = ()
+    """The units that clusterd.service wants, and that do not run (log format 6)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

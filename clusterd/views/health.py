@@ -63,6 +63,10 @@ _NEED_EVERY_NODE = (
     *("packets", "clocks", "agents", "units", "versions", "certificates", "disk"),
     *("tasks", "timing", "builds", "files", "programs", "managers", "ports"),
 )
+_WITHOUT_UNIT = {
+    "clusterd-guard.service": "a resource can run twice if clusterd.service is killed",
+    "clusterd-drain.service": "a reboot will not move its resources first",
+}
 
 Finding: TypeAlias = tuple[Verdict, str, str]
 """Severity, description and suggested fix."""
@@ -322,6 +326,16 @@ def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             )
             fix = f"on {each.node}: systemctl disable {' '.join(units)}"
             yield "warning", text, fix
+        if each.is_service_disabled:
+            text = (
+                f"clusterd.service is not enabled on {each.node}, so the node will not"
+                " return after a reboot"
+            )
+            yield "warning", text, f"on {each.node}: systemctl enable clusterd"
+        for unit in each.inactive_units:
+            risk = _WITHOUT_UNIT.get(unit, "the service is incomplete")
+            fix = f"on {each.node}: systemctl unmask {unit} && systemctl start {unit}"
+            yield "warning", f"{unit} is not running on {each.node}, so {risk}", fix
 
 
 def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:

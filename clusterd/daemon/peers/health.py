@@ -12,6 +12,7 @@ from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import is_synchronised, steady_time, wall_time
+from clusterd.host.own_service import inactive_units, is_service_disabled
 from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
 from clusterd.host.requirements import has_cgroups
 from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
@@ -19,7 +20,11 @@ from clusterd.host.secret_files import missing_secrets
 from clusterd.host.task_limit import task_limit
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
-from clusterd.model.format_changes import CGROUP_REPORT_FORMAT, HOST_CONDITIONS_FORMAT
+from clusterd.model.format_changes import (
+    CGROUP_REPORT_FORMAT,
+    HOST_CONDITIONS_FORMAT,
+    SERVICE_REPORT_FORMAT,
+)
 from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
@@ -52,6 +57,8 @@ async def report_vitals(
         vitals = replace(vitals, conditions=None)
     if engine.state().format < CGROUP_REPORT_FORMAT:
         vitals = replace(vitals, has_cgroups=True)
+    if engine.state().format < SERVICE_REPORT_FORMAT:
+        vitals = replace(vitals, is_service_disabled=False, inactive_units=())
     return vitals
 
 
@@ -68,6 +75,8 @@ def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
         is_punctual=os.sched_getscheduler(0) == os.SCHED_RR,
         task_limit=task_limit(),
         has_cgroups=has_cgroups(),
+        is_service_disabled=is_service_disabled(),
+        inactive_units=inactive_units(),
     )
 
 

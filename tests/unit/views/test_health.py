@@ -60,6 +60,8 @@ def test_healthy_cluster_has_one_line_per_check() -> None:
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"task_limit": 4915}, "tasks", "on n2 share a limit of 4915 processes"),
         ({"has_cgroups": False}, "tasks", "n2 has no cgroup v2"),
+        ({"is_service_disabled": True}, "units", "is not enabled on n2"),
+        ({"inactive_units": ("clusterd-guard.service",)}, "units", "can run twice"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "cannot use nftables"),
     ],

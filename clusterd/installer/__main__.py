@@ -10,6 +10,7 @@ from clusterd.host.package_data import PACKAGE_DATA
 from clusterd.installer.drain import drain
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.install import ROOT, install
+from clusterd.installer.release_wait import await_release
 from clusterd.installer.trial import run_trial
 from clusterd.installer.uninstall import uninstall
 
@@ -43,6 +44,8 @@ def _run(options: argparse.Namespace) -> int:
         case "uninstall":
             root = options.root.resolve()
             uninstall(PACKAGE_DATA, root, _report, force=options.force)
+        case "drain" if options.await_release:
+            return await_release(_report)
         case "drain":
             return drain(_report, is_shutdown=options.shutdown)
         case "try":
@@ -104,6 +107,12 @@ def _parser() -> argparse.ArgumentParser:
     )
     draining.add_argument(
         "--shutdown", action="store_true", help="the whole machine is going down"
+    )
+    draining.add_argument(
+        "--await-release",
+        action="store_true",
+        help="the daemon has exited: only wait until the self-fencing process has"
+        " stopped what is left",
     )
     trying = commands.add_parser(
         "try",

@@ -40,6 +40,17 @@ def unit_property(unit: str, name: str) -> str:
     return systemctl("show", "--value", f"--property={name}", unit)
 
 
+def is_shutting_down() -> bool:
+    """Tell whether the machine is going down."""
+    return systemctl("show", "--value", "--property=SystemState") == "stopping"
+
+
+def daemon_job() -> str:
+    """Return the type of the service's job, such as `stop`; empty if it has none."""
+    words = systemctl("list-jobs", "--no-legend", DAEMON).split()
+    return words[words.index(DAEMON) + 1] if DAEMON in words else ""
+
+
 def daemon_interpreter() -> Path | None:
     """Return the Python that the service's daemon runs on; None if it is stopped."""
     try:

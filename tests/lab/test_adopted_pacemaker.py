@@ -264,7 +264,7 @@ def test_sbd_pair_mounts_its_file_system_on_one_host(imported, pair: Pair) -> No
             await_tiebreaker()
         assert seen == {(holder, holder)}, "the loss of the idle host had an effect"
 
-        holder.run("systemctl", "kill", "--signal=STOP", "clusterd")
+        holder.run("systemctl", "kill", "--signal=STOP", "clusterd", "clusterd-guard")
         pair.wait("the watchdog", lambda: holder.resets)
         holder.power_off()
         await_failover(holder)

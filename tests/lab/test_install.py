@@ -32,7 +32,7 @@ clusterctl cluster init --cluster trial --name n1 --address 127.0.0.1
 clusterctl config apply "$(clusterd examples)/trial.yaml" --yes --wait
 """
 RESOURCES = "pgrep -fx 'sleep infinity'"
-NO_HELPER = "! pgrep -f 'clusterd[.](guard|runner|planner)'"
+NO_HELPER = "! pgrep -f 'clusterd[.-](guard|runner|planner|supervisor)'"
 
 
 def processes(host: SystemdHost) -> list[str]:

@@ -95,6 +95,12 @@ def daemon_pid(host):
     return int(host.run("systemctl", "show", "-P", "MainPID", "clusterd"))
 
 
+def guard_units(site):
+    """Return the units that the members' guards are in."""
+    script = "ps -o unit= -p $(pgrep -f 'm clusterd[.]guard ')"
+    return {each.strip() for each in on_all(site.members, script)}
+
+
 class Site:
     """The hosts, and a client that requests the load balancer every 10 ms."""
 
@@ -202,6 +208,7 @@ def site(released_site):
         on_all(site.members, f"{INSTALL} /lab/new.deb")
         site.reconfigure_proxies()  # The released runners execute the new agents.
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
+        assert guard_units(site) == {"clusterd-guard.service"}
 
         on_all(site.members, f"{INSTALL} /lab/old.deb")
         site.reconfigure_proxies()  # The new runners execute the released agents.
@@ -210,6 +217,8 @@ def site(released_site):
         site.reconfigure_proxies()
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
         assert running_versions(first) == {LATEST.version}
+        assert guard_units(site) == {"clusterd.service"}
+        on_all(site.members, "! systemctl is-active clusterd-guard")
 
         on_all([e for e in site.members if e is not second], f"{INSTALL} /lab/new.deb")
         shell(second, f"{INSTALL} /lab/portable.deb")  # With another Python.
@@ -229,6 +238,10 @@ def test_upgrade_ends_finalized_with_the_new_build_in_every_process(site):
     assert "finalized" in shell(site.first, "clusterctl history")
     limits = on_all(site.members, "systemctl show -P TasksMax clusterd")
     assert set(limits) == {"infinity\n"}
+
+
+def test_upgrade_moves_the_guard_to_its_own_unit(site):
+    assert guard_units(site) == {"clusterd-guard.service"}
 
 
 def test_upgrade_applies_the_option_for_the_self_reset(site):

@@ -31,6 +31,9 @@ UNITS = TREE / "packaging/systemd"
 PROGRAMS = Path(sys.prefix) / "bin"
 BIND_MOUNTS = (TREE, Path(sys.prefix), Path(sys.base_prefix))
 TIMEOUT = 30.0
+MASK = (
+    "ln -sf /dev/null /etc/systemd/system/clusterd.service && systemctl daemon-reload"
+)
 CONFIGURATION = """\
 cluster: {name: demo}
 resources:
@@ -56,7 +59,7 @@ def install(host: SystemdHost) -> None:
     units = {e.name: e.read_text().replace("/usr/bin", str(PROGRAMS)) for e in files}
     web = "[Service]\nExecStart=/bin/sh -c 'sleep 1002 & wait'\n"
     host.add({**units, "web.service": web})
-    code, output = host.run("systemctl", "start", "clusterd", "clusterd-drain")
+    code, output = host.run("systemctl", "start", "clusterd")
     assert code == 0, output
     ctl(host, "cluster init --cluster demo --address 127.0.0.1:7400")
 
@@ -127,6 +130,58 @@ def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     history = ctl(host, "history")
     assert "stop web n1" in history
     assert "failed" not in history
+
+
+def guard_process(host: SystemdHost, former: int = 0) -> int:
+    """Wait until a guard other than `former` is in the guard's unit; return its PID."""
+    members = "/sys/fs/cgroup/system.slice/clusterd-guard.service/cgroup.procs"
+    script = f"pgrep -f 'm clusterd[.]guard' | grep -vx {former} | grep -xf {members}"
+    host.wait_until(script)
+    return int(host.run("sh", "-c", script)[1])
+
+
+def test_every_guard_moves_to_its_unit_and_is_restarted_without_a_daemon(
+    host: SystemdHost,
+) -> None:
+    configure(host)
+    first = guard_process(host)
+    options = host.run("cat", f"/proc/{first}/cmdline")[1]
+    assert "--cgroup" in options
+
+    ctl(host, "node reload --process guard")
+    reloaded = guard_process(host, first)
+    host.run("kill", "-STOP", str(reloaded))
+    replaced = guard_process(host, reloaded)
+    assert host.run("systemctl", "restart", "clusterd-guard")[0] == 0
+    assert guard_process(host) == replaced
+
+    ctl(host, "wait web --for started")
+    host.wait_until("systemctl is-active web")
+    before = processes(host, "web")
+    host.run("sh", "-c", f"{MASK}; systemctl kill -s KILL clusterd clusterd-guard")
+    restarted = guard_process(host, replaced)
+
+    host.wait_until(f"! ls -d /proc/{before[0]}")
+    assert host.run("cat", f"/proc/{restarted}/cmdline")[1] == options
+    assert "SCHED_RR" in host.run("chrt", "-p", str(restarted))[1]
+    assert host.run("grep", "^VmLck:.*[1-9]", f"/proc/{restarted}/status")[0] == 0
+
+
+def test_health_names_the_units_that_a_reboot_or_a_kill_would_need(
+    host: SystemdHost,
+) -> None:
+    def health():
+        output = host.run(f"{PROGRAMS}/clusterctl", "cluster", "health")[1]
+        return " ".join(output.split())
+
+    assert "clusterd.service is not enabled on n1" in health()
+    assert "is not running on n1" not in health()
+
+    host.run("systemctl", "enable", "clusterd")
+    host.run("systemctl", "stop", "clusterd-guard")
+
+    assert "not enabled" not in health()
+    assert "clusterd-guard.service is not running on n1" in health()
 
 
 def test_status_shows_why_the_daemon_refused_to_start(host: SystemdHost) -> None:
@@ -233,8 +288,7 @@ def test_drain_of_a_masked_service_does_not_delay_a_reboot(host: SystemdHost) ->
     """The drain stops units over D-Bus, so the bus must outlive it."""
     host.write("/etc/demo.yaml", "resources: {web: {agent: systemd:web}}")
     ctl(host, "config apply /etc/demo.yaml --yes --wait")
-    script = "ln -sf /dev/null /etc/systemd/system/clusterd.service"
-    assert host.run("sh", "-c", f"{script} && systemctl daemon-reload")[0] == 0
+    assert host.run("sh", "-c", MASK)[0] == 0
 
     reboot(host)
 

@@ -49,7 +49,15 @@ ExecStart=sh -c 'while sleep 0.1; do [ -e /run/announced ] && echo %H >>/lab/wor
 [Install]
 WantedBy=multi-user.target
 """,
+    "/etc/systemd/system/announce.service": f"""\
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart={AGENT} start
+ExecStop=sh -c 'sleep 2; {AGENT} stop'
+""",
 }
+UNIT = {"agent": "systemd:announce"}
 OWN_AGENT = {"agent": "ocf:site:Announce"}
 COMMANDS = {"start_command": f"{AGENT} start", "stop_command": f"{AGENT} stop"}
 SCRIPT = {"agent": "clusterd:Script", "params": COMMANDS}
@@ -105,6 +113,11 @@ class Site:
     def workers(self):
         """Return the hosts in the order of their work; an overlap repeats them."""
         return [name for name, _ in itertools.groupby(self.lines("work"))]
+
+    def protection(self):
+        """Return the basis of each release class, which shows a maintenance."""
+        status = json.loads(shell(self.first, "clusterctl status -o json || true"))
+        return [each["basis"] for each in status["protection"]]
 
     def wait(self, what, condition):
         wait_until(what, condition, timeout=120.0, interval=0.5)
@@ -208,16 +221,50 @@ class TestThreeVoters:
         assert (len(site.workers()), site.holder.resets) == (2, [])
         shell(site.holder, "systemctl unmask clusterd; systemctl start clusterd")
 
-    @pytest.mark.long
-    def test_daemon_that_is_killed_during_its_drain_leaves_the_guard(self, site):
-        """The how-to gives this command for a stop that takes too long."""
+    def test_service_that_is_killed_during_its_drain_leaves_the_guard(self, site):
         site.deploy(OWN_AGENT)
         shell(site.holder, "touch /run/stop-hangs; systemctl stop --no-block clusterd")
         site.wait("the stop", lambda: site.lines("stops"))
 
-        site.signal_daemon("KILL")
+        shell(site.holder, "systemctl kill -s KILL clusterd")
 
         site.check_reset_before_failover()
+        history = " ".join(shell(site.first, "clusterctl history").split())
+        assert "its daemon ended before its resources had stopped" in history
+        assert "lease lost" in shell(site.holder, "journalctl -u clusterd-guard")
+
+    def test_node_in_maintenance_keeps_its_unit_in_a_restart_but_not_in_a_stop(
+        self, site
+    ):
+        """The stop of the service ends only after the guard's slow stop of the unit."""
+        site.deploy(UNIT)
+        where = f"--node {site.holder.name}"
+        shell(site.first, f"clusterctl maintenance on {where} --wait")
+
+        shell(site.holder, "systemctl restart clusterd")
+
+        site.wait("its return", lambda: site.protection() == ["evidence"])
+        assert (site.lines("stops"), site.workers()) == ([], [site.holder.name])
+
+        shell(site.holder, "systemctl stop clusterd")
+
+        assert not site.holder.path("/run/announced").exists()
+        shell(site.holder, "systemctl start clusterd")
+        shell(site.first, f"clusterctl maintenance off {where}")
+        assert site.holder.resets == []
+
+    @pytest.mark.long
+    def test_stop_of_the_service_does_not_return_before_a_reset(self, site):
+        site.deploy(OWN_AGENT)
+        where = f"--node {site.holder.name}"
+        shell(site.first, f"clusterctl maintenance on {where} --wait")
+        stop = "systemctl stop clusterd; echo $? >/lab/returned"
+
+        shell(site.holder, f"touch /run/stop-fails; systemd-run sh -c '{stop}'")
+
+        site.check_reset_before_failover()
+        shell(site.first, f"clusterctl maintenance off {where}")
+        assert site.lines("returned") != ["0"]  # The end of a lab host can give 1.
 
     @pytest.mark.long
     @pytest.mark.parametrize("fault", ["fails", "hangs"])
@@ -292,6 +339,25 @@ def test_one_of_two_nodes_resets_only_after_giving_up_its_vote(package, tmp_path
 
 
 @pytest.mark.long
+def test_guard_outlives_the_stop_timeout_of_a_masked_service(package, tmp_path):
+    """At that timeout, systemd kills what is left in the service."""
+    with packaged_site(tmp_path, package, 2) as site:
+        site.deploy(OWN_AGENT)
+        shell(
+            site.holder,
+            "echo DefaultTimeoutStopSec=2s >>/etc/systemd/system.conf\n"
+            "touch /run/stop-hangs; systemctl mask --now clusterd",
+        )
+
+        site.wait("the failover", lambda: len(site.workers()) > 1)
+        site.wait("the reset", lambda: site.holder.resets or len(site.workers()) > 2)
+        assert (len(site.workers()), site.holder.resets) == (2, ["reboot"])
+        status = json.loads(shell(site.first, "clusterctl status -o json || true"))
+        (down,) = (each for each in status["problems"] if each["kind"] == "node-down")
+        assert (down["severity"], down.get("planned")) == ("error", None)
+
+
+@pytest.mark.long
 def test_remote_member_resets_only_if_the_voters_do_not_wait(package, tmp_path):
     with packaged_site(tmp_path, package, 1, remotes=1) as site:
         site.deploy(OWN_AGENT)
@@ -306,3 +372,15 @@ def test_remote_member_resets_only_if_the_voters_do_not_wait(package, tmp_path):
         site.holder.cut_off()
 
         site.check_reset_before_failover()
+
+
+@pytest.mark.long
+def test_drain_of_a_remote_member_does_not_wait_for_a_failed_stop(package, tmp_path):
+    with packaged_site(tmp_path, package, 1, remotes=1) as site:
+        site.deploy(OWN_AGENT)
+
+        shell(site.holder, "touch /run/stop-fails; timeout 100 systemctl stop clusterd")
+
+        journal = shell(site.holder, "journalctl --sync; journalctl -u clusterd")
+        assert "the drain is incomplete: the stop of announce failed" in journal
+        site.check_waiting_without_reset()

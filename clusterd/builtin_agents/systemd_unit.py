@@ -86,6 +86,8 @@ class SystemdUnit:
         limit = self._call.remaining(reserve=min(2.0, self._call.timeout / 10))
         tree = os.path.dirname(os.path.dirname(clusterd.__file__))  # noqa: PTH120  # pathlib costs 9 ms.
         ours = {"CLUSTERD_TIMEOUT": f"{limit:g}", "PYTHONPATH": tree}
+        if self._call.is_stop_overridden:
+            ours["CLUSTERD_STOP_WAIVED"] = "1"
         environment = {**self._call.environment, **ours, "CLUSTERD_WATCH": watch}
         argv = module_command(_PROGRAM, self._name, action)
         done = run_command(argv, limit, environment=environment)

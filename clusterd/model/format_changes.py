@@ -183,3 +183,6 @@ they only edited the configuration, so the next text without the setting ended t
 SERVICE_REPORT_FORMAT = 6
 """A member's health data names its systemd units that are not enabled or not running.
 Before, peers were not told."""
+RUNNING_STOP_OVERRIDE_FORMAT = 6
+"""A failed stop can be overridden while it is being repeated. Before, the request was
+refused."""

@@ -269,6 +269,9 @@ class NodeHistory:
     unpromoted_stop: str = ""
     """The operation ID of a failed stop of an instance that was known to be unpromoted
     (`OWED_RECOVERY_FORMAT`)."""
+    waived_stop: str = ""
+    """The operation ID of a repeated stop that was overridden while it ran
+    (`RUNNING_STOP_OVERRIDE_FORMAT`)."""
 
     @property
     def needs_probe(self) -> bool:

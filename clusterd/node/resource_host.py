@@ -76,6 +76,9 @@ GuardInput: TypeAlias = (
 ResultSink: TypeAlias = Callable[[OperationResult, float, int], None]
 """Takes a result, the current time and the number of agents that are still running."""
 
+_STOP_OVERRIDDEN = "OCF_RESKEY_CRM_meta_stop_overridden"
+"""For an agent whose monitor knows only its own record; see `ocf.call.Call`."""
+
 
 class ResourceHost:
     """Connects the operation inbox, the executor and the lease of one node.
@@ -441,7 +444,8 @@ class ResourceHost:
                 run, recheck=is_wanted and state.format >= MONITOR_EVIDENCE_FORMAT
             )
         if history is not None and history.is_stop_waived and history.last is None:
-            run = replace(run, waives_failed_stop=True)
+            environment = {**run.environment, _STOP_OVERRIDDEN: "true"}
+            run = replace(run, waives_failed_stop=True, environment=environment)
         primitive = state.configuration.primitive(name)
         if primitive is None:
             return run  # A removed resource keeps its last settings.

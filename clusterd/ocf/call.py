@@ -40,6 +40,15 @@ class Call:
         """
         return self.action == "monitor" and self.interval == 0
 
+    @property
+    def is_stop_overridden(self) -> bool:
+        """Whether this is the probe after `cleanup --override failed-stop`.
+
+        The operator has stopped the resource by hand. An agent that knows its state
+        only from its own record must drop that record.
+        """
+        return self.is_probe and self.meta("stop_overridden") == "true"
+
     def remaining(self, *, reserve: float = 0.0) -> float:
         """Return the seconds until the deadline, minus `reserve`; never negative."""
         return max(0.0, self.deadline - time.monotonic() - reserve)

@@ -8,7 +8,10 @@ from dataclasses import replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.backoff import has_failed_stop
-from clusterd.model.format_changes import FAILED_STOP_FORMAT
+from clusterd.model.format_changes import (
+    FAILED_STOP_FORMAT,
+    RUNNING_STOP_OVERRIDE_FORMAT,
+)
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Release
 from clusterd.model.status import NodeHistory
@@ -18,7 +21,7 @@ from clusterd.state.kills import with_killed
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.resource_state import parts_of
-from clusterd.state.results import clean_up
+from clusterd.state.results import clean_up, with_waiver
 
 
 def unconfirmed_stops(
@@ -39,6 +42,14 @@ def is_remembered(history: NodeHistory) -> bool:
     """Tell whether this has a failed stop that a probe does not end."""
     release = history.protection and history.protection.release
     return has_failed_stop(history) and release in (Release.STOP, Release.FENCE)
+
+
+def overridable_stop(state: Replicated, history: NodeHistory) -> str:
+    """Return the ID of the running stop, if an override can apply to it; else ""."""
+    if state.format < RUNNING_STOP_OVERRIDE_FORMAT:
+        return ""
+    stops = (each for each in history.pending if each.operation == "stop")
+    return next((each.operation_id for each in stops), "")
 
 
 def apply_cleanup(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
@@ -67,13 +78,13 @@ def _waive_stops(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply
     for old in failed:
         name = history_name(old.instance)
         new = state.status.of(old.node, name)
-        if new is None and state.configuration.top_of(name) is not None:
-            new = NodeHistory(node=old.node, instance=old.instance)
-        if new is not None and not new.needs_probe:
+        if new is None or new.needs_probe:
+            new = with_waiver(state, old, new)
+        elif stop := overridable_stop(state, old):
+            new = replace(new, waived_stop=stop)
+        else:
             continue
-        status = state.status
-        if new is not None:
-            status = status.with_history(replace(new, is_stop_waived=True))
+        status = state.status if new is None else state.status.with_history(new)
         event = entry(
             "cleanup",
             f"failed stop of {name} on {old.node} overridden",

@@ -65,6 +65,8 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
             state = replace(state, status=status)
         elif is_refused_reload(history, result, state.format):
             state = _apply_refused_reload(state, history, result)
+        elif _is_overridden_failure(state, history, result):
+            state = _apply_overridden_failure(state, history, result)
         else:
             state = _apply_result(state, history, result)
         taken += 1
@@ -267,6 +269,47 @@ def _apply_refused_reload(
     return _append_result(replace(state, status=status), history, shown, "failed")
 
 
+def _is_overridden_failure(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> bool:
+    """Tell whether a stop has failed again after an operator has overridden it."""
+    member = state.member(history.node)
+    return (
+        bool(history.waived_stop)
+        and history.waived_stop == result.operation_id
+        and len(history.pending) == 1
+        and result.is_failure
+        and result.outcome is not Outcome.LOST
+        and member is not None
+        and member.state is MemberState.ONLINE
+    )
+
+
+def _apply_overridden_failure(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> Replicated:
+    """Continue as if the override had come after this failure, and count none."""
+    failed = replace(history, pending=(), last=result, failure=result)
+    histories = dict(state.status.history)
+    del histories[history_key(history.node, history_name(history.instance))]
+    status = replace(state.status, history=histories)
+    if new := with_waiver(state, history, _cleaned(failed, state)):
+        status = status.with_history(new)
+    return replace(state, status=status)
+
+
+def with_waiver(
+    state: Replicated, old: NodeHistory, cleaned: NodeHistory | None
+) -> NodeHistory | None:
+    """Return the history whose first probe ends the failed stop in `old`.
+
+    `cleaned` is what a cleanup has left of `old`. None: nothing will be probed.
+    """
+    if cleaned is None and state.configuration.top_of(history_name(old.instance)):
+        cleaned = NodeHistory(node=old.node, instance=old.instance)
+    return cleaned and replace(cleaned, is_stop_waived=True)
+
+
 def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
     """Tell whether a monitor repeats the failure that is being recovered."""
     known = history.failure
@@ -316,7 +359,7 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
         return replace(new, failure=result, last_failure=result)
     if result.operation == RELOAD:
         return after_reload(history, result)
-    new = replace(new, failure=None, demoted_for="", unpromoted_stop="")
+    new = replace(new, failure=None, demoted_for="", unpromoted_stop="", waived_stop="")
     if result.operation != "demote" and _is_found_killed(new.last_failure):
         new = replace(new, last_failure=None)  # It has no fail count to expire with.
     if not is_active(new):

@@ -113,7 +113,12 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
         age = last.outdated.index(node) if node in last.outdated else len(last.outdated)
         return not score_obstacle(state, clone, node), node in followers, age
 
-    move = f"clusterctl move {clone.name} {max(refusals, key=rank)} --override outdated"
+    best = max(refusals, key=rank)
+    if obstacle := score_obstacle(state, clone, best):
+        return (
+            f"{hint}; {best} cannot be promoted even with a loss of changes: {obstacle}"
+        )
+    move = f"clusterctl move {clone.name} {best} --override outdated"
     return f"{hint}; to accept the loss of changes instead: {move}"
 
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from clusterd.model.activity import may_be_active
 from clusterd.model.agent import SCRIPT
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.failed_stops import is_remembered, unconfirmed_stops
@@ -14,6 +15,9 @@ from clusterd.views.problem_document import problem
 
 def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
     """Say how to end a failed stop that a plain cleanup only repeats; else empty."""
+    member = state.member(node)
+    if member is None or member.state is not MemberState.ONLINE:
+        return ""  # The override needs a probe there.
     if not any(map(is_remembered, unconfirmed_stops(state, name, node))):
         return ""
     step = f"clusterctl cleanup {name} --node {node} --override failed-stop"

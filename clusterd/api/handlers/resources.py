@@ -54,7 +54,7 @@ from clusterd.state.command import (
     StartMove,
 )
 from clusterd.state.documents import RelationDocument
-from clusterd.state.failed_stops import unconfirmed_stops
+from clusterd.state.failed_stops import overridable_stop, unconfirmed_stops
 from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.removed import removed_histories
@@ -296,7 +296,7 @@ def _check_stop_override(
     failed = unconfirmed_stops(state, name, node)
     if not failed:
         raise usage_error(f"{name} has no failed stop on {node}")
-    if any(each.pending for each in failed):
+    if any(each.pending and not overridable_stop(state, each) for each in failed):
         text = f"the stop of {name} on {node} is being repeated"
         raise not_safe(text, "try again when that stop has ended")
 

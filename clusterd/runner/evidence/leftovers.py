@@ -190,6 +190,15 @@ class LeftoverCheck:
         self, request: Run, result: Exited, report: Callable[[Exited], None]
     ) -> None:
         """Call `report` with the result, as a failure if it is wrong about a stop."""
+        if (
+            request.argv[-1] == "stop"
+            and request.waives_failed_stop
+            and not result.too_late
+        ):
+            # A removed resource cannot be probed, so only its leftovers count.
+            result = replace(
+                result, status=0, signal=None, timed_out=False, errno=None, error=""
+            )
         conclude = partial(self._conclude, request, result, report)
         if request.forced:
             self.kill(request, conclude)  # The agent may have left processes itself.

@@ -1,5 +1,7 @@
 """A cleanup repeats the failed stop that a node remembers, or overrides it."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.api.change import Author
@@ -8,7 +10,11 @@ from clusterd.api.handlers.resources import cleanup
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import SCRIPT
 from clusterd.model.configuration import Configuration
-from clusterd.model.format_changes import FAILED_STOP_FORMAT
+from clusterd.model.format_changes import (
+    FAILED_STOP_FORMAT,
+    RUNNING_STOP_OVERRIDE_FORMAT,
+)
+from clusterd.model.membership import MemberState
 from clusterd.model.resource import Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.expectations import Trace, expectations
@@ -66,6 +72,49 @@ def test_override_applies_to_one_probe_on_one_node():
     world.run(2)
 
     assert [e for e, run in calls(world, "monitor") if run.waives_failed_stop] == [N1]
+
+
+def repeating(log_format):
+    """Return a cluster in which the failed stop is running again."""
+    world = running(CLASS_STOP.replace(", migration-threshold: 1", ""), log_format)
+    failed_stop(world, N1, "app", status=1)
+    world.computers[N1].active.clear()
+    world.computers[N1].hanging.add("stop")
+    world.until(lambda: world.state(N1).status.of(N1, "app").pending)
+    return world
+
+
+def test_override_during_a_repeated_stop_takes_effect_when_that_fails():
+    world = repeating(RUNNING_STOP_OVERRIDE_FORMAT)
+    stops = len(calls(world, "stop"))
+
+    reply = world.request(N1, *override(world).commands)
+    world.run(1)
+    has_moved_early = has_moved(world)
+    world.computers[N1].hanging.clear()
+    world.attach_runner(N1)
+    world.until(lambda: has_moved(world))
+
+    state = world.state(N1)
+    assert not has_moved_early
+    assert len(calls(world, "stop")) <= stops + 1
+    assert [e for e, run in calls(world, "monitor") if run.waives_failed_stop] == [N1]
+    assert state.status.fail_counts == ()
+    assert [
+        e for e in state.history if e.kind == "failed" and e.index > reply.index
+    ] == []
+
+
+def test_override_during_a_repeated_stop_is_refused_before_the_finalization():
+    with pytest.raises(RequestRefusedError, match="is being repeated"):
+        override(repeating(RUNNING_STOP_OVERRIDE_FORMAT - 1))
+
+
+def test_override_is_not_suggested_for_a_node_that_cannot_probe():
+    state = blocked().state(N1)
+    lost = (replace(each, state=MemberState.LOST) for each in state.members)
+
+    assert override_hint(replace(state, members=tuple(lost)), "app", N1) == ""
 
 
 @pytest.mark.parametrize(

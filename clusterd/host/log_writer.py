@@ -18,7 +18,7 @@ from clusterd.host.disk_reserve import DiskReserve
 from clusterd.host.log_store import LogStore, Save
 from clusterd.host.storage_errors import StorageError, StorageIOError
 
-_Job: TypeAlias = tuple[int, Save]
+_Job: TypeAlias = tuple[int, Save, Callable[[], None] | None]
 
 BATCH_MAX = 256
 """The maximum number of saves in one transaction."""
@@ -49,9 +49,14 @@ class LogWriter:
         )
         self._thread.start()
 
-    def save(self, correlation_id: int, save: Save) -> None:
-        """Queue a save without blocking. After a failure it is ignored."""
-        self._jobs.put((correlation_id, save))
+    def save(
+        self, correlation_id: int, save: Save, before: Callable[[], None] | None = None
+    ) -> None:
+        """Queue a save without blocking. After a failure it is ignored.
+
+        `before` is called in the writing thread first, and must not raise.
+        """
+        self._jobs.put((correlation_id, save, before))
 
     async def close(self) -> None:
         """Write the queued saves, then close the store."""
@@ -86,13 +91,16 @@ class LogWriter:
     def _write_batch(self, batch: list[_Job | None]) -> bool:
         """Write the batch; return False if it contains the end marker, None."""
         jobs = [each for each in batch if each is not None]
+        for _, _, before in jobs:
+            if before is not None:
+                before()
         if jobs:
-            write = partial(self._store.save_all, [save for _, save in jobs])
+            write = partial(self._store.save_all, [save for _, save, _ in jobs])
             if self._reserve is None:
                 write()
             else:
                 self._reserve.use(write)
-            correlation_ids = tuple(correlation_id for correlation_id, _ in jobs)
+            correlation_ids = tuple(correlation_id for correlation_id, _, _ in jobs)
             self._call_in_loop(partial(self._on_saved, correlation_ids))
         return len(jobs) == len(batch)
 

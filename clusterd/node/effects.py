@@ -35,6 +35,8 @@ class Persist:
     snapshot: Snapshot | None = None
     compact_to: int | None = None
     """Entries up to this index are no longer needed."""
+    discarded: Replicated | None = None
+    """The result of the log that `snapshot` overrides; to be kept for the operator."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from clusterd.membership.heartbeat import Saved
 from clusterd.membership.peak import Peak
 from clusterd.model.format_changes import LINEAGE_FORMAT
-from clusterd.model.lineage import with_takeover
+from clusterd.model.lineage import missed_override, with_takeover
 from clusterd.model.membership import Member
 from clusterd.node.address_book import AddressBook
 from clusterd.node.effects import Effect, Persist, SendRaft
@@ -201,6 +201,8 @@ class RaftDriver:
         self._loss = settings.timing.loss
         self._state_machine = state_machine
         self._last_write_id = 0
+        self._overridden: Replicated | None = None
+        """The result of this log, while a snapshot that overrides it is unsaved."""
         self._pending_writes: deque[PendingWrite] = deque()
         self._unsaved_commit: HardState | None = None
         """A hard state with a new commit index that is not yet written."""
@@ -398,7 +400,16 @@ class RaftDriver:
         It ignores all messages, unless it has just joined and needs the leader's log.
         """
         if self.is_log_verified or (self._is_new and not message.kind.is_for_election):
+            if message.snapshot is not None and self._overridden is None:
+                self._overridden = self._overridden_state(message)
             self._raft.step(message)
+
+    def _overridden_state(self, message: Message) -> Replicated | None:
+        """Return the result of this log, if the sender's log has overridden it."""
+        own = self._state_machine.state.takeovers
+        if missed_override(self._settings.raft_id, own, message.takeovers) is None:
+            return None
+        return None if self.is_writing_snapshot else self.preview_log()
 
     def propose(self, *data: bytes) -> None:
         """Propose entries, via the leader if necessary; they may be dropped."""
@@ -552,6 +563,9 @@ class RaftDriver:
             entries=ready.entries,
             snapshot=ready.snapshot,
         )
+        if ready.snapshot is not None:
+            persist = replace(persist, discarded=self._overridden)
+            self._overridden = None
         return [persist]
 
     def save_commit(self) -> list[Effect]:

@@ -128,6 +128,8 @@ def test_node_without_a_vote_serves_after_an_override_and_its_peer_rejoins(pair)
     pair.boot(holder)
     pair.await_all_votes()
     pair.assert_uninterrupted(returned)
+    (saved,) = (holder.disk / "lib").glob("log.db.discarded-*.json")
+    assert json.loads(saved.read_text())["versions"][-1]["text"]
 
 
 def test_closed_port_on_the_idle_node_does_not_block_a_restart(pair: Service) -> None:

@@ -118,7 +118,7 @@ class Engine(BaseEngine[NodeMachine]):
         assert self.network.remotes is not None, "it has handlers"
         self.remotes = self.network.remotes
         self._disk = RaftStorage(
-            store, self._on_saved, self._on_disk_error, paths.reserve()
+            store, self._on_saved, self._on_disk_error, paths.reserve(), log
         )
         self.planner = PlannerClient(paths.transitions, log)
         self.agents = MetadataCache(paths.agents, self._agent_calls)

@@ -1,17 +1,24 @@
 """Persist the Raft log, hard state and snapshots for the node's state machine."""
 
+import asyncio
+import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from clusterd.host.disk_reserve import DiskReserve
+from clusterd.host.files import write_atomically
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
 from clusterd.host.storage_errors import StorageError
+from clusterd.model.note import Level, Note
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, HardState, Snapshot
 from clusterd.raft.machine import Restored
+from clusterd.state.replicated import Replicated
 from clusterd.wire import raft as wire
+from clusterd.wire.codec import encode
 
 FIRST_RAFT_ID = 1
 FIRST_TERM = 1
@@ -82,13 +89,16 @@ class RaftStorage:
         on_saved: Callable[[int], None],
         on_error: Callable[[StorageError], None],
         reserve: DiskReserve | None = None,
+        on_note: Callable[[Note], None] = lambda _: None,
     ) -> None:
         """Take ownership of the store; from now on its thread does the writing."""
-        self._on_saved = on_saved
+        self._on_saved, self._on_note = on_saved, on_note
+        self._path, self._loop = log.store.path, asyncio.get_running_loop()
         self._writer = LogWriter(log.store, self._saved, on_error, reserve)
 
     def save(self, persist: Persist) -> None:
         """Queue one durable transaction without blocking."""
+        discarded = persist.discarded
         self._writer.save(
             persist.correlation_id,
             _save(
@@ -100,7 +110,25 @@ class RaftStorage:
                 ),
                 compact_to=persist.compact_to,
             ),
+            None if discarded is None else partial(self._keep, discarded),
         )
+
+    def _keep(self, discarded: Replicated) -> None:
+        """Save an overridden log as JSON; a failure must not keep the node out.
+
+        The name begins as that of the log, so the file is deleted with the membership.
+        """
+        content = encode(discarded, Replicated)
+        digest = hashlib.sha256(content).hexdigest()[:8]
+        file = self._path.with_name(f"{self._path.name}.discarded-{digest}.json")
+        text = "an override replaces this node's Raft log; its content"
+        try:
+            write_atomically(file, content, mode=0o600)
+            level, text = Level.WARNING, f"{text} is saved in {file}"
+        except OSError as error:
+            level, text = Level.ERROR, f"{text} could not be saved: {error}"
+        note = Note(name="log-discarded", level=level, text=text)
+        self._loop.call_soon_threadsafe(self._on_note, note)
 
     async def close(self) -> None:
         """Flush the queue and close the store."""

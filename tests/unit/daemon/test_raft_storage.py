@@ -1,6 +1,7 @@
 """Saving and restoring Raft state with a real log store."""
 
 import asyncio
+import json
 import sqlite3
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -12,6 +13,7 @@ from clusterd.host.storage_errors import MissingLogError, StorageError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.machine import Restored
+from clusterd.state.replicated import ConfigVersion, Replicated
 
 HARD_STATE = HardState(term=3, vote=2, commit=4)
 ENTRIES = tuple(Entry(term=3, index=i, data=f"entry {i}".encode()) for i in (2, 3, 4))
@@ -172,3 +174,23 @@ def test_log_with_unreadable_entries_is_refused(tmp_path: Path) -> None:
         open_log(path)
 
     assert str(path) in str(caught.value)
+
+
+def test_overridden_log_is_saved_privately_and_deleted_with_the_log(tmp_path: Path):
+    create_log(path := tmp_path / "log.db", b"state")
+    version = ConfigVersion(version=1, text="lost", author="a", message="", wall=0.0)
+    snapshot = Snapshot(index=9, term=3, conf_state=VOTERS, data=b"other")
+    persist = Persist(
+        correlation_id=1,
+        hard_state=HardState(term=3, vote=0, commit=9),
+        snapshot=snapshot,
+        discarded=Replicated(versions=(version,)),
+    )
+
+    assert _write(path, persist).tickets == [1]
+
+    (file,) = tmp_path.glob("log.db.discarded-*.json")
+    assert json.loads(file.read_text())["versions"][-1]["text"] == "lost"
+    assert file.stat().st_mode & 0o777 == 0o600
+    create_log(path, None)
+    assert not file.exists()

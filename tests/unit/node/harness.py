@@ -113,9 +113,13 @@ class Disk:
     hard_state: HardState = field(default_factory=HardState)
     snapshot: Snapshot | None = None
     entries: tuple[Entry, ...] = ()
+    discarded: list[Replicated] = field(default_factory=list)
+    """The results of the logs that overrides have replaced."""
 
     def save(self, persist: Persist) -> None:
         """Apply a write like the log store, in memory."""
+        if persist.discarded is not None:
+            self.discarded.append(persist.discarded)
         if persist.hard_state is not None:
             self.hard_state = persist.hard_state
         if persist.snapshot is not None:

@@ -66,8 +66,13 @@ def test_outdated_node_serves_after_an_override_and_the_other_rejoins(kind, firs
     site.wait(seconds=2.0)
     before = starts(site, N2)
     site.boot(N1)
+    own_history = site.world.state(N1).history
 
     assert site.wait(site.is_whole)
+    (discarded,) = site.world.computers[N1].disk.discarded
+    assert set(own_history) <= set(discarded.history)
+    assert not set(discarded.history) <= set(site.world.state(N1).history)
+    assert site.world.computers[N2].disk.discarded == []
     assert (site.world.holders(), starts(site, N2)) == ([N2], before)
     assert any("log is replaced" in e.text for e in site.world.state(N1).history)
 

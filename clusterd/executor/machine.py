@@ -50,6 +50,7 @@ from clusterd.executor.recurring import Recurrence, initial_delay
 from clusterd.executor.repairs import REPAIR_DELAY, Repairs, repair_operation
 from clusterd.executor.reports import UncommittedResults
 from clusterd.executor.results import (
+    agent_warnings,
     annotate_forced_stop,
     may_be_forced,
     result_of,
@@ -337,6 +338,10 @@ class ExecutorMachine:
             self._start_job(queue, again, now)
             return
         result = result_of(job.operation, self._node, exited)
+        for warning in agent_warnings(job.operation, exited):
+            if warning not in result.reason:
+                text = f"{result.operation} of {result.instance}: {warning}"
+                self._log("agent-warning", Level.WARNING, text)
         if self._force_stops and may_be_forced(job, result):
             self._force_stop(queue, job, result)
             return

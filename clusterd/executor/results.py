@@ -15,6 +15,9 @@ from clusterd.model.status import Operation
 OUTPUT_MAX = 1024
 """Characters of a failed agent's output to store in the replicated log."""
 _DEGRADED = (ExitCode.DEGRADED, ExitCode.PROMOTED_DEGRADED)
+WARNINGS_MAX = 10
+"""Lines of one agent call that reach the journal."""
+_WARNING = "WARNING: "
 
 
 def result_of(
@@ -105,6 +108,18 @@ def result_without_exit(
         digest=operation.digest,
         peer=operation.peer,
     )
+
+
+def agent_warnings(operation: Operation, exited: AgentExited) -> list[str]:
+    """Return what an agent has logged as a warning, such as that it killed a process.
+
+    A recurring monitor has none, because it would repeat them.
+    """
+    if operation.interval or _WARNING not in exited.stderr:
+        return []
+    lines = _mask_output(operation, exited).stderr.splitlines()
+    found = (e.removeprefix(_WARNING) for e in lines if e.startswith(_WARNING))
+    return [each[:OUTPUT_MAX] for each in dict.fromkeys(found)][:WARNINGS_MAX]
 
 
 def _mask_output(operation: Operation, exited: AgentExited) -> AgentExited:

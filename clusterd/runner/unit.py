@@ -502,13 +502,17 @@ class _Resource:
     def _kill_leftovers(self, groups: set[Path]) -> None:
         """End what `KillMode=` spared: SIGTERM, and SIGKILL after half of the time."""
         kill_at = time.monotonic() + self._bus.seconds_left() / 2
+        killed: set[Path] = set()
         for group in groups:
             signal_cgroup(group, signal.SIGTERM)
         while groups := set(filter(is_populated, groups)):
             self._bus.seconds_left()
             if time.monotonic() > kill_at:
                 for group in groups:
+                    if group not in killed:
+                        _log(f"WARNING: killing the processes left in {group.name}")
                     kill_cgroup(group)
+                killed |= groups
             time.sleep(_POLL_INTERVAL)
 
     def _watch(self) -> None:

@@ -180,6 +180,7 @@ def test_replica_whose_wal_is_gone_is_copied_and_keeps_its_configuration(site):
 
     site.assert_complete()
     assert "copying" in site.log("n3")
+    assert "replacing the contents" in site.log("n3")
     assert (site.kept("n3"), site.sql("n3", "SHOW work_mem")) == ([], "77kB")
 
 

@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import stat
+import syslog
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -190,7 +191,15 @@ def _keep(files: Installation) -> None:
             f"{files.data} may have data that the primary lacks, and cannot be renamed"
             f" ({error.strerror}); move its contents away"
         ) from None
-    log_warning(f"the former data is kept in {files.data.with_name(name)}")
+    _record(f"the former data is kept in {files.data.with_name(name)}")
+
+
+def _record(text: str) -> None:
+    """Log a change of the data, also to the journal, which outlasts a reboot."""
+    log_warning(text)
+    syslog.openlog("clusterd-postgresql", facility=syslog.LOG_DAEMON)
+    syslog.syslog(syslog.LOG_WARNING, text)
+    syslog.closelog()
 
 
 def _rewind(instance: Instance, primary: str) -> bool:
@@ -200,6 +209,7 @@ def _rewind(instance: Instance, primary: str) -> bool:
     # Until its first checkpoint, a new primary's control file has the former timeline.
     instance.sql("CHECKPOINT", primary, seconds=_CHECKPOINT_SECONDS)
     files.setting("port")  # A mistake in the configuration is no reason for a copy.
+    _record(f"discarding the changes in {files.data} that {primary} lacks")
     try:
         recover_from_crash(files)
         _set_mode(files, UNFINISHED)
@@ -213,6 +223,7 @@ def _rewind(instance: Instance, primary: str) -> bool:
 
 def _copy(instance: Instance, primary: str) -> None:
     files = instance.files
+    _record(f"replacing the contents of {files.data} by a copy from {primary}")
     make_folder(files.datadir, files.user)
     _set_mode(files, UNFINISHED)
     with files.as_owner():

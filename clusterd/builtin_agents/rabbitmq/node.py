@@ -78,6 +78,8 @@ class RabbitNode:
             # This node lost its data; the others would reject it while they list it as
             # a member.
             done = self.ctl("forget_cluster_node", self.name, node=each)
+            if done.status == 0:
+                log_warning(f"removed the former {self.name} from the RabbitMQ cluster")
             if done.status == 0 or "not_a_cluster_node" in done.output:
                 break
         replace_file(self._joining, "")

@@ -379,6 +379,8 @@ class Lifecycle:
 
     def _delete_membership(self, identity: NodeIdentity) -> None:
         paths = self._paths
+        text = f"deleting this node's membership of {identity.cluster}, keys and log"
+        self._log(Note(name="membership-deleted", level=Level.NOTICE, text=text))
         if identity.is_remote:
             self._delete(_all_files(paths.secrets))
         self._delete(_all_files(paths.transitions))

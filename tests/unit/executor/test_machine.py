@@ -125,6 +125,27 @@ def test_exit_reason_of_a_successful_stop_is_logged() -> None:
     assert notes == ["stop of vip succeeded: ignored: no hook"]
 
 
+@pytest.mark.parametrize(
+    ("operation", "expected"),
+    [
+        (an_operation("1", "stop", params={"password": "hunter22"}), 1),
+        (a_monitor(params={"password": "hunter22"}), 0),
+    ],
+)
+def test_warning_of_a_successful_call_is_logged_unless_it_recurs(operation, expected):
+    bench = Bench()
+    bench.tell(Begin(operation=operation))
+    if not bench.runs:
+        bench.wake()
+
+    stderr = "INFO: stopping\nWARNING: killing 7 (app hunter22)\n"
+    exited = AgentExited(run=bench.runs[0].run, status=0, stderr=stderr, wall=1.0)
+    notes = [e.note.text for e in bench.tell(exited) if isinstance(e, LogNote)]
+
+    assert [e[:27] for e in notes] == ["stop of vip: killing 7 (app"] * expected
+    assert "hunter22" not in "".join(notes)
+
+
 def test_duplicate_operation_runs_once() -> None:
     bench = Bench()
     start = an_operation("1", "start")

@@ -451,6 +451,19 @@ def test_operator_promotes_a_former_primary_only_with_an_override():
 
     assert primaries(world) == [N1]
     assert world.state(N1).status.promotion_of("dbs").outdated == (N2,)
+    (move,) = (each for each in world.state(N1).history if each.kind == "move")
+    assert move.text.endswith("accepting the loss of changes")
+
+
+def test_override_is_not_suggested_for_a_node_that_move_would_refuse():
+    world = without_a_current_instance()
+
+    rate(world, n1=-1000)
+    world.run(5.0)
+
+    hint = problems(world)["resource-not-promoted"]["next"]
+    assert "--override" not in hint
+    assert "n1 cannot be promoted even with a loss of changes: promotion score" in hint
 
 
 def test_log_rejects_the_promotion_of_a_former_primary():

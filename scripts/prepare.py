@@ -51,6 +51,7 @@ SERVICES = {
     "/usr/sbin/runc": "runc",
     "/usr/bin/busybox": "busybox-static",
     "/usr/lib/drbd/crm-fence-peer.9.sh": "drbd-utils",
+    "/usr/share/pam-configs/systemd": "libpam-systemd",
     "/usr/bin/pg_ctlcluster": "postgresql",
     "/usr/lib/ocf/resource.d/pacemaker/attribute": "pacemaker-resource-agents",
     "/usr/sbin/fence_dummy": "fence-agents",

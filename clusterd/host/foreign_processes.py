@@ -7,13 +7,11 @@ So a process must have the resource's command line, or listen as its service doe
 import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import closing, suppress
 from pathlib import Path
 
 from clusterd.host import procfs
+from clusterd.host.listeners import listening_addresses, tcp_listeners
 from clusterd.host.process_tracking import marker_of, slack_of
-from clusterd.netlink.route import format_ip
-from clusterd.netlink.tcp_sockets import TcpSockets
 from clusterd.node.expectations import COMMAND, LISTENER, Trace
 
 _INTERPRETER = re.compile(r"(python|perl|ruby|node|java|php|(ba|da)?sh)[\d.]*")
@@ -26,12 +24,12 @@ _PROCESSES_MAX, _LISTENERS_MAX = 16, 8
 def listeners_of(pids: Iterable[int]) -> list[Trace]:
     """Return the TCP listeners of these processes. Raises OSError."""
     first = sorted(pids)[:_PROCESSES_MAX]
-    listening = _listening() if first else {}
+    listening = tcp_listeners() if first else {}
     found = {
         Trace(LISTENER, address, (executable,))
         for pid in first
         if (executable := _executable(pid))
-        for address in _addresses_of(pid, listening)
+        for address in listening_addresses(pid, listening)
     }
     return sorted(found)[:_LISTENERS_MAX]
 
@@ -47,7 +45,7 @@ def find_foreign(
     `programs` has the paths in the commands of stopped units. Such a program counts if
     it listens on any port and belongs to no systemd service. Raises OSError.
     """
-    listening = _listening() if programs or _of_kind(traces, LISTENER) else {}
+    listening = tcp_listeners() if programs or _of_kind(traces, LISTENER) else {}
     by_executable: dict[str, list[Trace]] = {}
     for each in _of_kind(traces, LISTENER):
         if each.name in listening.values():
@@ -78,7 +76,7 @@ def _of_kind(traces: Iterable[Trace], kind: str) -> list[Trace]:
 def _listening_as(
     pid: int, traces: Iterable[Trace], listening: Mapping[str, str]
 ) -> Iterator[tuple[Trace, str]]:
-    own = sorted(_addresses_of(pid, listening))
+    own = sorted(listening_addresses(pid, listening))
     for each in traces:
         if each.kind == LISTENER:
             matching = [address for address in own if address == each.name]
@@ -132,21 +130,3 @@ def _executable(pid: int) -> str:
         return os.readlink(f"/proc/{pid}/exe").removesuffix(" (deleted)")  # noqa: PTH115  # For every process.
     except OSError:
         return ""
-
-
-def _listening() -> dict[str, str]:
-    """Return `IP PORT` of each TCP listener, by the target of its descriptors."""
-    with closing(TcpSockets()) as sockets:
-        return {
-            f"socket:[{each.inode}]": f"{format_ip(each.ip)} {each.port}"
-            for each in sockets.listeners()
-        }
-
-
-def _addresses_of(pid: int, listening: Mapping[str, str]) -> set[str]:
-    found = set()
-    with suppress(OSError), os.scandir(f"/proc/{pid}/fd") as descriptors:
-        for _, each in zip(range(256), descriptors, strict=False):
-            with suppress(OSError):
-                found.add(listening.get(os.readlink(each), ""))  # noqa: PTH115  # As above.
-    return found - {""}

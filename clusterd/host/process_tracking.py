@@ -31,6 +31,8 @@ from clusterd.host import procfs
 from clusterd.host.process import file_name
 
 _DEFAULT_SLACK, _MAX_SLACK = 50_000, 100_000
+UNIT_SLACKS = range(_MAX_SLACK + 1, 2 * _MAX_SLACK)
+"""The slacks that mark the processes of systemd units; the runner assigns none."""
 _PR_SET_TIMERSLACK = 29
 _MARKER = b"\0CLUSTERD_RESOURCE="
 _NODE_ID = re.compile(rb"\0CLUSTERD_NODE_ID=([0-9]+-[0-9a-f]{8})\0")

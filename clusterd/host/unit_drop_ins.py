@@ -23,11 +23,14 @@ _RESOURCE = "# Written by clusterd: this unit is a cluster resource.\n"
 _WORKER = "# Written by clusterd: this unit works for a cluster resource.\n"
 
 
-def drop_in_text(unit: str, block_file: Path, *, is_worker: bool, ordered: bool) -> str:
+def drop_in_text(
+    unit: str, block_file: Path, *, is_worker: bool, ordered: bool, slack: int = 0
+) -> str:
     """Return the drop-in for a unit.
 
     `ordered`: at shutdown systemd keeps the unit until the daemon has stopped, so that
     the cluster can stop its resources in their own order.
+    `slack`: the timer slack that marks the processes of a service; 0 for none.
     """
     lines = [
         "[Unit]",
@@ -40,6 +43,8 @@ def drop_in_text(unit: str, block_file: Path, *, is_worker: bool, ordered: bool)
         lines.append(f"Before={DAEMON_UNIT}")
     if unit.endswith(".service"):
         lines += ["[Service]", "Restart=no", "RestartForceExitStatus="]
+        if slack:
+            lines.append(f"TimerSlackNSec={slack}")
     return (_WORKER if is_worker else _RESOURCE) + "\n".join(lines) + "\n"
 
 

@@ -22,6 +22,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import lru_cache
 from pathlib import Path
+from typing import NamedTuple
 
 from clusterd.agents.unit_name import UNIT_PROGRAM, full_name, template
 from clusterd.host.cgroups import cgroup_mount_point, is_populated, kill_cgroup
@@ -53,6 +54,15 @@ To remove all of clusterd's settings from the unit after deleting the resource:
 
     clusterctl agent run systemd:{unit} stop
 """
+
+
+class Daemon(NamedTuple):
+    """A process that a unit has left running, and whose end systemd does not notice."""
+
+    pid: int
+    started: int
+    """Clock ticks after the boot, which tell it from a later process with its pid."""
+    command: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,6 +100,12 @@ class UnitFacts:
     """The cgroups that appeared during its start. Anybody may have made them."""
     is_start_examined: bool = False
     """`appeared` is complete."""
+    daemons: tuple[Daemon, ...] = ()
+    """The daemons of its services with `RemainAfterExit=`, running or crashed."""
+    daemons_since: float = 0.0
+    """The monotonic time of the start that `daemons` belong to."""
+    crashed: str = ""
+    """Names one of the `daemons` that has exited while the unit was active."""
 
 
 class UnitLease:
@@ -228,6 +244,9 @@ class UnitLease:
                 has_escaped=fields.get("has_escaped", False),
                 appeared=tuple(map(Path, fields.get("appeared", ()))),
                 is_start_examined=fields.get("is_start_examined", False),
+                daemons=tuple(Daemon(*each) for each in fields.get("daemons", ())),
+                daemons_since=fields.get("daemons_since", 0.0),
+                crashed=fields.get("crashed", ""),
             )
         except (KeyError, TypeError) as error:
             raise ValueError(

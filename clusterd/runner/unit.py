@@ -69,6 +69,8 @@ _CANCEL_MARGIN = 0.3
 """Seconds before the timeout at which a pending systemd job is cancelled."""
 _QUEUED_START_WAIT = 5.0
 """Seconds for which a unit whose start waits for other units does not count as dead."""
+_SUCCESSOR_WAIT = 3.0
+"""Seconds in which the remaining processes of a unit may replace its exited daemon."""
 _DEFAULT_TIMEOUT = 100.0
 _RECONNECT_DELAY = 0.1
 _POLL_INTERVAL = 0.02
@@ -180,6 +182,11 @@ class _Resource:
             self._record(is_running=code != DEAD)
         if code != RUNNING:
             return _fail(reason, code)
+        if crashed := self._crashed_daemon():
+            return _fail(
+                f"{self._unit.name} is active, but its daemon {crashed} has exited",
+                UNKNOWN,
+            )
         self._watch()
         return RUNNING
 
@@ -347,6 +354,21 @@ class _Resource:
                 return UNKNOWN, each.describe()
         return RUNNING, ""
 
+    def _crashed_daemon(self) -> str:
+        """Return a daemon that has exited unnoticed by systemd; empty if none has."""
+        facts = self._lease.facts()
+        if facts is None or not any(e.may_leave_daemon for e in self._family.members):
+            return ""
+        if not _is_exclusive():  # Otherwise the record is new.
+            self._lease.record(facts := self._observe())
+        until = time.monotonic() + min(_SUCCESSOR_WAIT, self._bus.seconds_left() / 2)
+        while facts.crashed and any(map(is_populated, facts.cgroups)):
+            if time.monotonic() > until:
+                break
+            time.sleep(_RECONNECT_DELAY)
+            self._lease.record(facts := self._observe())
+        return facts.crashed
+
     def _settled(self, unit: Unit, until: float) -> str:
         """Return a unit's settled state; before `until`, wait for its queued start.
 
@@ -410,6 +432,7 @@ class _Resource:
             ordered=ordered
             and not self._is_daemon_stopping
             and not unit.related("After") & _AFTER_DAEMON,
+            slack=unit.slack,
         )
         return write_drop_in(unit.name, text, unit.get("DropInPaths"))
 
@@ -516,10 +539,13 @@ class _Resource:
             time.sleep(_POLL_INTERVAL)
 
     def _watch(self) -> None:
-        """Let the runner notice the end of a main process at once."""
-        file = os.environ.get("CLUSTERD_WATCH", "")
-        units = (self._unit, *self._family.daemons) if file else ()
-        if pids := [pid for each in units if (pid := each.specific("MainPID"))]:
+        """Let the runner notice the end of a main process or a daemon at once."""
+        if not (file := os.environ.get("CLUSTERD_WATCH", "")):
+            return
+        units, facts = (self._unit, *self._family.daemons), self._lease.facts()
+        pids = [pid for each in units if (pid := each.specific("MainPID"))]
+        pids += [each.pid for each in facts.daemons] if facts else []
+        if pids:
             draft = Path(f"{file}.{os.getpid()}")
             draft.write_text("".join(f"{pid}\n" for pid in pids), encoding="ascii")
             draft.replace(file)

@@ -24,7 +24,7 @@ _INHERITED = (
     *("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths"),
     *("NetworkNamespacePath", "PrivateNetwork", "PrivateTmp", "PrivateDevices"),
     *("AmbientCapabilities", "CapabilityBoundingSet", "NoNewPrivileges"),
-    "SuccessExitStatus",
+    *("SuccessExitStatus", "TimerSlackNSec"),
 )
 _TIME_SHARE = 0.8
 """The part of the remaining timeout that a command may use."""

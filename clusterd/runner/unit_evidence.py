@@ -5,14 +5,14 @@ rules.
 """
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 
 from clusterd.host.cgroups import cgroup_members, cgroup_mount_point, is_populated
-from clusterd.host.process_tracking import marker_of, slack_of
+from clusterd.host.process_tracking import UNIT_SLACKS, marker_of, slack_of
 from clusterd.host.units import REPEATED_STOP_PREFIX, UnitFacts, recorded_units
 from clusterd.runner.evidence.launchers import CLIENTS, SESSION_TOOLS, programs_in
 from clusterd.runner.evidence.processes import (
@@ -21,6 +21,7 @@ from clusterd.runner.evidence.processes import (
     lasting,
     with_descendants,
 )
+from clusterd.runner.unit_daemons import current_daemons, is_alive
 from clusterd.runner.unit_family import (
     DOWN,
     START_COMMANDS,
@@ -52,8 +53,9 @@ def observe(
     new = () if known.is_start_examined else tuple(work.appeared())
     client = known.client or work.client()
     outside = known.outside or next(work.reasons(client, new), "")
-    scopes = tuple(sorted(filter(is_populated, {*known.scopes, *work.own_scopes()})))
-    return replace(
+    own = {*known.scopes, *work.own_scopes(), *work.marked_sessions()}
+    scopes = tuple(sorted(filter(is_populated, own)))
+    facts = replace(
         facts,
         cgroups=(*facts.cgroups, *scopes),
         has_processes=facts.has_processes and not outside,
@@ -66,6 +68,30 @@ def observe(
         appeared=tuple(sorted({*known.appeared, *new})),
         is_start_examined=is_over,
     )
+    return _with_daemons(facts, [e for e in services if e.may_leave_daemon], known)
+
+
+def _with_daemons(
+    facts: UnitFacts, services: Sequence[Unit], known: UnitFacts
+) -> UnitFacts:
+    """Add the daemons of these services, and whether one of them has crashed."""
+    states = {each.state for each in services if not each.specific("MainPID")}
+    if "active" not in states or not states <= {"active", "inactive"}:
+        # A start, reload or stop may end a daemon.
+        return replace(
+            facts,
+            daemons=known.daemons,
+            daemons_since=known.daemons_since,
+            crashed=known.crashed,
+        )
+    since = max(each.began for each in services)
+    earlier = known.daemons if since == known.daemons_since else ()
+    groups = filter(None, (*(each.cgroup() for each in services), *facts.scopes))
+    daemons = current_daemons(services, groups, earlier)
+    exited = (f"{e.command} (process {e.pid})" for e in daemons if not is_alive(e))
+    return replace(
+        facts, daemons=daemons, daemons_since=since, crashed=next(exited, "")
+    )
 
 
 class _Work:
@@ -77,6 +103,7 @@ class _Work:
         self._bus = bus
         self._services = services
         self._groups = groups
+        self._slacks = {each.slack for each in services} - {0}
 
     def client(self) -> str:
         """Return a client of a container engine or the like that it runs, if any."""
@@ -117,6 +144,25 @@ class _Work:
                 if any(0 < each.began <= began for each in self._services):
                     yield scope
 
+    def marked_sessions(self) -> Iterator[Path]:
+        """Yield the sessions that `su -` or the like has opened for its processes.
+
+        A daemon there has no parent in the unit, but has inherited its timer slack.
+        """
+        for file in _TRANSIENT_UNITS.glob("session-*.scope") if self._slacks else ():
+            if _is_login(file):
+                continue
+            scope = Unit(self._bus, file.name)
+            if (group := scope.cgroup()) is None:
+                continue
+            slacks = set(map(slack_of, cgroup_members(group)))
+            began = scope.began
+            if any(
+                e.slack and e.slack in slacks and e.began <= began
+                for e in self._services
+            ):
+                yield group
+
     def appeared(self) -> Iterator[Path]:
         """Yield the cgroups of the transient units that its start may have made."""
         periods = [_start_period(each) for each in self._services]
@@ -128,7 +174,9 @@ class _Work:
             unit = Unit(self._bus, file.name)
             began = unit.began
             group = unit.cgroup() if _is_within(began, periods) else None
-            if group is None or group in self._groups or _is_foreign(group):
+            if group is None or group in self._groups:
+                continue
+            if _is_foreign(group, self._slacks):
                 continue
             if may_launch or not _is_within(began, self._launches_of_others):
                 yield group
@@ -186,11 +234,14 @@ def _is_within(moment: float, periods: Sequence[tuple[float, float]]) -> bool:
     return any(0 < first <= moment <= last for first, last in periods)
 
 
-def _is_foreign(group: Path) -> bool:
-    """Tell whether a cgroup is empty, a login, or has the processes of an agent."""
+def _is_foreign(group: Path, own_slacks: Collection[int]) -> bool:
+    """Tell whether a cgroup is empty, a login, or the work of another resource."""
     pids = cgroup_members(group)
-    inherited = (None, 0, slack_of(1))
-    is_marked = any(marker_of(e) or slack_of(e) not in inherited for e in pids)
+    slacks = {slack_of(e) or 0 for e in pids} - {0, slack_of(1), *own_slacks}
+    if not group.name.startswith("session-"):
+        # Another unit may have started only the engine that made this cgroup.
+        slacks = {each for each in slacks if each not in UNIT_SLACKS}
+    is_marked = bool(slacks) or any(map(marker_of, pids))
     return not pids or is_marked or _is_login(group)
 
 

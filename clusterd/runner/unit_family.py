@@ -10,9 +10,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
+from zlib import crc32
 
 from clusterd.agents.unit_name import full_name
 from clusterd.host.cgroups import cgroup_mount_point, is_populated
+from clusterd.host.process_tracking import UNIT_SLACKS, slack_of
 from clusterd.host.unit_drop_ins import DAEMON_UNIT, DRAIN_UNIT, GUARD_UNIT, is_resource
 from clusterd.host.unit_files import TRIGGER_KINDS
 from clusterd.host.units import UnitFacts
@@ -48,6 +50,8 @@ class Command:
     flags: tuple[str, ...]
     began: int
     """Monotonic microseconds; 0 if it has not run."""
+    ended: int
+    """Monotonic microseconds; 0 if it has not ended."""
     code: int
     """`CLD_EXITED` or the like; 0 if no result is known."""
     status: int
@@ -75,6 +79,12 @@ class Command:
         return self.code == os.CLD_EXITED and (
             self.may_fail or self.status in self.accepted
         )
+
+    def code_lines(self) -> Iterator[str]:
+        """Yield its command line, and the lines of the scripts that it runs."""
+        argv = (self.program, *self.argv[1:])
+        yield " ".join(argv)
+        yield from script_lines(argv)
 
 
 class Unit:
@@ -165,6 +175,28 @@ class Unit:
         """Whether it is a service that is meant to keep running."""
         return self.kind == "service" and not self.is_wrapper and not self.is_template
 
+    @cached_property
+    def may_leave_daemon(self) -> bool:
+        """Whether it is a service that stays active when its processes have exited."""
+        return (
+            self.kind == "service"
+            and not self.is_template
+            and bool(self.specific("RemainAfterExit"))
+            and not self.does_nothing
+        )
+
+    @cached_property
+    def slack(self) -> int:
+        """The timer slack that is to mark its processes; 0 if they get no mark.
+
+        Nothing else connects it to a daemon that `su -` has left in a session. A
+        slack that the unit sets for itself is kept.
+        """
+        if not self.may_leave_daemon:
+            return 0
+        mark = UNIT_SLACKS[crc32(self.name.encode()) % len(UNIT_SLACKS)]
+        return mark if self.specific("TimerSlackNSec") in (mark, slack_of(1)) else 0
+
     def commands(self, *settings: str) -> list[list[str]]:
         """Return the command lines of these `Exec` settings, program first."""
         lines = (line for each in settings for line in self.specific(each) or ())
@@ -180,13 +212,14 @@ class Unit:
                 argv=tuple(argv),
                 flags=tuple(flags),
                 began=began,
+                ended=ended,
                 code=code,
                 status=status,
                 accepted=(0, *self.specific("SuccessExitStatus")[0]),
             )
             for setting in settings
             for position, line in enumerate(self.specific(f"{setting}Ex") or ())
-            for program, argv, flags, _, began, *_, code, status in [line]
+            for program, argv, flags, _, began, _, ended, _, code, status in [line]
         ]
 
     def code(self, *settings: str) -> Iterator[str]:

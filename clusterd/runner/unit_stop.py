@@ -18,15 +18,15 @@ from clusterd.host.files import write_atomically
 from clusterd.host.unit_files import drop_in_directory
 from clusterd.host.units import UnitFacts
 from clusterd.netlink.addresses import AddressManager, canonical
-from clusterd.runner.evidence.launchers import CLIENTS
+from clusterd.runner.evidence.launchers import CLIENTS, SIGNAL_TOOLS
 from clusterd.runner.unit_command import run_again
+from clusterd.runner.unit_daemons import ExitWatch, fails_for_lack_of_daemon, is_alive
 from clusterd.runner.unit_family import STOP_COMMANDS, UP, Command, Unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from clusterd.runner.unit_bus import Bus
 
-_SIGNAL_TOOLS = ("kill", "pkill", "killall", "start-stop-daemon")
 _ADDRESS_REMOVAL = re.compile(r"\S*/?ip (?:-[46] )?a[dres]* d[elt]* ([^\s/]+)")
 _NOTHING_TO_STOP = re.compile(
     r"no such container|container \S+ is not running"  # Docker and Podman
@@ -34,6 +34,8 @@ _NOTHING_TO_STOP = re.compile(
     r"|unit \S+ not loaded",  # systemctl
     re.IGNORECASE,
 )
+_WAITED_MIN = 1.0
+"""Seconds for which a stop command must have run to count as waiting for its daemon."""
 _ENGINE_ERROR = 125
 """The status of `docker run` and `podman run` if it is not the container's."""
 
@@ -51,7 +53,7 @@ class _Progress:
     unfinished: list[str] | None = None
     """The keys of the commands to repeat; None until the service is down."""
     interrupted: list[str] = field(default_factory=list)
-    """The keys of the `ExecStop=` commands that timed out or were killed."""
+    """The keys of the `ExecStop=` commands that were kept from stopping its daemon."""
     orphaned: list[str] = field(default_factory=list)
     """Cgroups in which its work may go on, and for which it has no stop command."""
 
@@ -94,11 +96,14 @@ class ServiceStop:
         self._facts = facts
         self._is_needed = is_needed
         self._has_host_state = has_host_state
+        self._exit = ExitWatch(facts.daemons if unit.may_leave_daemon else ())
         bus.keep_loaded(unit.name)
         known, began = _read(unit.name), unit.began
+        self._is_first_attempt = False
         if known is None or began not in (0, known.began):  # 0: it was unloaded.
             known = _Progress(began=began, was_running=self._was_running())
             _write(unit.name, known)
+            self._is_first_attempt = True
         self._progress = known
 
     def finish(self) -> str:
@@ -108,9 +113,7 @@ class ServiceStop:
         if progress.unfinished is None:
             progress.has_failed_start = self._unit.became_active < self._unit.began
             progress.unfinished = [e.key for e in commands if self._is_unfinished(e)]
-            progress.interrupted = [
-                e.key for e in commands if e.setting == "ExecStop" and e.is_killed
-            ]
+            progress.interrupted = [e.key for e in commands if self._is_interrupted(e)]
             progress.orphaned = self._orphaned()
         due = [each for each in commands if each.key in progress.unfinished]
         for done, each in enumerate(due):
@@ -155,6 +158,19 @@ class ServiceStop:
             return unit.state == "failed"
         return not command.has_succeeded
 
+    def _is_interrupted(self, command: Command) -> bool:
+        """Tell whether force, and not this `ExecStop=` command, ends the daemon."""
+        unit, daemons = self._unit, self._facts.daemons
+        if command.setting != "ExecStop":
+            return False
+        if command.is_killed or not (daemons and unit.may_leave_daemon):
+            return command.is_killed
+        is_skipped = not command.code
+        if is_skipped or not self._is_first_attempt:
+            return True
+        began, ended = command.began / 1e6, command.ended / 1e6
+        return began + _WAITED_MIN <= ended < self._exit.exited  # It gave up waiting.
+
     def _is_moot(self, command: Command) -> bool:
         """Tell whether the node itself ensures, or sees, what the command is for."""
         line = " ".join((command.program, *command.argv[1:]))
@@ -162,7 +178,7 @@ class ServiceStop:
             with suppress(ValueError), closing(AddressManager()) as addresses:
                 ip = canonical(removal[1])
                 return all(each.address.ip != ip for each in addresses.all())
-        is_signal = Path(command.program).name in _SIGNAL_TOOLS
+        is_signal = Path(command.program).name in SIGNAL_TOOLS
         return is_signal and ("MAINPID" in line or not self._facts.outside)
 
     def _repeat(self, command: Command) -> str:
@@ -189,6 +205,8 @@ class ServiceStop:
             )
         if command.key in self._progress.interrupted and self._is_killable_daemon():
             return True  # It was killed with the command, which can no longer reach it.
+        if self._has_lost_daemon(command) and fails_for_lack_of_daemon(command, errors):
+            return True
         has_crashed = not self._progress.was_running
         if _finds_nothing(errors):
             # A script may have had more to do after that call.
@@ -198,10 +216,25 @@ class ServiceStop:
 
     def _is_killable_daemon(self) -> bool:
         """Tell whether all of its known work is processes that this stop ends."""
-        unit, facts = self._unit, self._facts
+        unit = self._unit
         if not unit.is_daemon or unit.specific("RemainAfterExit"):
             return False
-        if self._has_host_state or facts.client or facts.has_escaped:
+        return not self._has_host_state and self._has_only_killable_processes()
+
+    def _has_lost_daemon(self, command: Command) -> bool:
+        """Tell whether a daemon that the service left had ended without `command`."""
+        facts = self._facts
+        if command.setting != "ExecStop" or not self._unit.may_leave_daemon:
+            return False
+        is_killed = command.key in self._progress.interrupted and not any(
+            map(is_alive, facts.daemons)
+        )
+        has_ended = bool(facts.daemons) and (bool(facts.crashed) or is_killed)
+        return has_ended and self._has_only_killable_processes()
+
+    def _has_only_killable_processes(self) -> bool:
+        facts = self._facts
+        if facts.client or facts.has_escaped:
             return False
         return not any(is_populated(e) for e in facts.appeared if e not in facts.scopes)
 

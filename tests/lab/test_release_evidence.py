@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.agents.unit_name import UNIT_PROGRAM
-from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.runner_protocol import Exited, Noticed, Run
 from clusterd.host.stop_records import StopRecords
 from scripts.lab.waiting import wait_until
 from tests.agents.image import IMAGE, LIMITS
@@ -775,6 +775,143 @@ def test_timed_out_stop_command_may_fail_once_its_daemon_is_killed(
     assert result.status == status, result.stderr
     assert ("failed with exit status 1" in result.stderr) == bool(status)
     assert node.count("sleep 1017") == 0
+
+
+REMAINING = ("Type=oneshot", "RemainAfterExit=yes")
+WITH_PID_FILE = "ExecStart=sh -c 'sleep 1020 & echo $! >/run/@.pid'"
+KILL_BY_PID_FILE = "ExecStop=sh -c 'kill $(cat /run/@.pid)'"
+
+
+def crash(node, unit, command="sleep 1020"):
+    node.sh(f"pkill -KILL -f '^{command}'")
+    node.daemon.expect(Noticed, instance=unit)
+
+
+@pytest.mark.parametrize(
+    "stop",
+    [KILL_BY_PID_FILE, "ExecStop=sh -c 'pkill -x -f \"sleep 1020\"'"],
+    ids=["file", "name"],
+)
+def test_crashed_daemon_of_a_oneshot_fails_the_monitor_and_stops(node, service, stop):
+    unit = service(*REMAINING, WITH_PID_FILE, stop)
+    node.unit(unit, "start")
+    assert node.unit(unit, "status", recheck=True).status == 0
+
+    crash(node, unit)
+
+    failed = node.unit(unit, "status", recheck=True)
+    assert failed.status == 4
+    assert "is active, but its daemon sleep (process" in failed.stderr
+    actions = ("stop", "status", "start", "status", "stop")
+    assert [node.unit(unit, each).status for each in actions] == [0, 3, 0, 0, 0]
+
+
+def test_listening_process_is_a_daemon_also_of_a_clone(node, service):
+    server = "/usr/bin/python3 -m http.server -b 192.0.2.1 8020"
+    unit = service(*REMAINING, f"ExecStart=sh -c '{server} &'")
+    node.unit(unit, "start", leased=False)
+    node.host.wait_until("ss -Hltn | grep -q :8020")
+    assert node.unit(unit, "status", leased=False).status == 0
+
+    crash(node, unit, server)
+
+    assert node.unit(unit, "status", leased=False).status == 4
+
+
+def test_daemon_that_a_reload_replaces_has_not_crashed(node, service):
+    reload = [
+        f"ExecReload={e.partition('=')[2]}" for e in (KILL_BY_PID_FILE, WITH_PID_FILE)
+    ]
+    unit = service(*REMAINING, WITH_PID_FILE, KILL_BY_PID_FILE, *reload)
+    node.unit(unit, "start")
+
+    node.sh(f"systemctl reload {unit}")
+
+    assert [node.unit(unit, each).status for each in ("status", "stop")] == [0, 0]
+
+
+@pytest.mark.parametrize(
+    "stop",
+    [
+        [KILL_BY_PID_FILE, "ExecStop=test -e /run/@"],
+        ["ExecStop=sh -c 'kill $(cat /run/@.pid); ls /run/@'"],
+        ["ExecStop=sh -c 'test -e /run/@ || kill $(cat /run/@.pid) && ip route'"],
+    ],
+    ids=["next", "same", "skipped"],
+)
+def test_crash_does_not_excuse_the_rest_of_a_stop(node, service, stop):
+    unit = service(*REMAINING, WITH_PID_FILE, *stop)
+    node.unit(unit, "start")
+    crash(node, unit)
+
+    assert [node.unit(unit, "stop", forced=e).status for e in (False, True)] == [1, 1]
+    node.sh(f"touch /run/{unit}")
+    assert node.unit(unit, "stop").status == 0
+
+
+@pytest.mark.parametrize("then", ["true", "sleep 1.1"], ids=["at-once", "later"])
+def test_stop_that_fails_after_ending_its_daemon_has_failed(node, service, then):
+    stop = f"ExecStop=sh -c 'kill $(cat /run/@.pid); {then}; test -e /run/@'"
+    unit = service(*REMAINING, WITH_PID_FILE, stop)
+    node.unit(unit, "start")
+
+    assert [node.unit(unit, "stop", forced=e).status for e in (False, True)] == [1, 1]
+
+
+def test_daemon_that_systemd_ends_after_its_stop_command_gave_up_stops(node, service):
+    stop = "ExecStop=sh -c 'kill -CONT $(cat /run/@.pid) && sleep 1.1 && false'"
+    unit = service(*REMAINING, WITH_PID_FILE, stop)
+    node.unit(unit, "start")
+
+    assert node.unit(unit, "stop").status == 0
+    assert node.count("sleep 1020") == 0
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [[], [KILL_BY_PID_FILE.replace("=", "=-")]],
+    ids=["unnamed", "optional"],
+)
+def test_helper_of_a_oneshot_may_end_and_excuses_nothing(node, service, lines):
+    stop = "ExecStop=sh -c 'echo not running >&2; false'"
+    unit = service(*REMAINING, WITH_PID_FILE, *lines, stop)
+    node.unit(unit, "start")
+    assert node.unit(unit, "status", recheck=True).status == 0
+
+    node.sh("pkill -f '^sleep 1020'")
+    wait_until("its end", lambda: not node.count("sleep 1020"))
+
+    assert node.unit(unit, "status", recheck=True).status == 0
+    assert node.unit(unit, "stop").status == 1
+
+
+def test_stop_kills_the_daemon_in_its_own_session_and_no_other(node, service):
+    """Both daemons ignore SIGTERM, and their sessions begin during the unit's start."""
+    for number in (1021, 1022):
+        node.host.write(
+            f"/run/daemon-{number}",
+            f"trap '' TERM; sleep {number} >/dev/null & echo $! >/run/{number}.pid",
+        )
+    node.host.write(
+        "/run/stop-1021",
+        "pid=$(cat /run/1021.pid); kill $pid || exit\n"
+        "while kill -0 $pid; do sleep 0.1; done; false",
+    )
+    unit = service(
+        *REMAINING,
+        "ExecStart=sh -c 'su - -c \"sh /run/daemon-1021\"; true'",
+        "ExecStart=systemctl start other-su",
+        "ExecStop=su - -c 'sh /run/stop-1021'",
+    )
+    other = "[Service]\nType=oneshot\nExecStart=su - -c 'sh /run/daemon-1022'\n"
+    node.host.add({"other-su.service": other})
+    assert node.unit(unit, "start").status == 0
+    assert "session-" in node.sh("cat /proc/$(cat /run/1021.pid)/cgroup")
+
+    assert node.unit(unit, "stop", timeout=1.0).timed_out
+    node.unit(unit, "stop", forced=True)
+
+    assert (node.count("sleep 1021"), node.count("sleep 1022")) == (0, 1)
 
 
 def test_failed_start_stops_although_its_cleanup_fails(node, service):

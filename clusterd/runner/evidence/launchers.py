@@ -16,6 +16,7 @@ CLIENTS = DAEMON_CLIENTS | {"podman", "podman-compose", "lxc-start", "tmux"}
 """The work can outlive them, and only another call is sure to end it."""
 SESSION_TOOLS = frozenset({"su", "runuser", "sudo"})
 """With `pam_systemd`, they move themselves into the scope of a new session."""
+SIGNAL_TOOLS = frozenset({"kill", "pkill", "killall", "killproc", "start-stop-daemon"})
 
 _SCRIPT_MAX = 1 << 16
 _SHELLS = ("sh", "bash", "dash", "ksh", "zsh")

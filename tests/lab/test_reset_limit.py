@@ -48,8 +48,13 @@ def test_reason_and_error_survive_a_full_disk(site):
     holder.power_on()
     holder.reconnect()
     holder.await_boot()
-    shell(holder, f"echo {device} {DATA} ext4 defaults 0 0 >>/etc/fstab; mount {DATA}")
-    shell(holder, f"cp -a /srv/data/. {DATA}; systemctl enable --now clusterd")
+    drop_in = "/etc/systemd/system/clusterd.service.d"  # A container ignores fstab.
+    mount = (
+        f'[Service]\nExecStartPre=sh -c "mountpoint {DATA} || mount {device} {DATA}"'
+    )
+    shell(holder, f"mkdir -p {drop_in}; echo '{mount}' >{drop_in}/disk.conf")
+    shell(holder, f"mount {device} {DATA}; cp -a /srv/data/. {DATA}")
+    shell(holder, "systemctl daemon-reload; systemctl enable --now clusterd")
     site.await_holder()
     site.deploy(OWN_AGENT)
     shell(holder, f"touch /run/stop-fails; ! cat /dev/zero >{DATA}/filler")
@@ -57,6 +62,7 @@ def test_reason_and_error_survive_a_full_disk(site):
     holder.cut_off()
     site.wait("the reset", lambda: holder.resets)
     holder.await_boot()
+    site.wait("the mount", holder.path(f"{DATA}/filler").exists)
     shell(holder, f"rm {DATA}/filler")
     holder.reconnect()
 

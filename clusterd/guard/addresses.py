@@ -44,7 +44,7 @@ _ATTEMPTS = 3
 _ADDRESSES_PER_SLACK, _SLACK_MAX = 250, 2
 """Behind a filter, lifetimes get an extra second per so many addresses, up to a limit.
 Setting one takes the kernel longer the more there are, so they take turns."""
-_KEEP_MARGIN = 0.5
+KEEP_MARGIN = 0.5
 """Seconds by which lifetimes outlast the lease, so that the guard can keep them."""
 _IDLE_SWEEP = 5.0
 """Seconds between removals of stale filter elements while no address is held."""
@@ -305,7 +305,7 @@ class LeasedAddresses:
 
     def prepare_to_keep(self, *, is_needed: bool) -> None:
         """Say whether `release_all` may be asked to keep an address."""
-        self._margin = _KEEP_MARGIN if is_needed and self._filter is not None else 0.0
+        self._margin = KEEP_MARGIN if is_needed and self._filter is not None else 0.0
 
     def release_all(self, needed: Mapping[str, float] = {}) -> tuple[Hold, ...]:
         """Remove every address; return those that the kernel refused to remove.

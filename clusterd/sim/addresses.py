@@ -8,7 +8,11 @@ A resource's name stands for its IP address.
 from collections.abc import Collection, Iterable, Mapping
 from functools import partial
 
-from clusterd.guard.addresses import MIN_REMAINING_LEASE, AddressRefusedError
+from clusterd.guard.addresses import (
+    KEEP_MARGIN,
+    MIN_REMAINING_LEASE,
+    AddressRefusedError,
+)
 from clusterd.host.guard_protocol import Expect, Hold
 from clusterd.model.names import ResourceName
 from clusterd.safety.timing import BOUNDS
@@ -24,6 +28,8 @@ class KernelAddresses:
         self._host = host
         self._expiry: dict[str, float] = {}
         self._timers: set[str] = set()
+        self.margin = 0.0
+        """Seconds for which an address stays up after the filter has cut it off."""
 
     def has(self, ip: str) -> bool:
         """Return whether the address is up."""
@@ -72,8 +78,8 @@ class KernelAddresses:
 
     def _expire(self, ip: str) -> None:
         self._timers.discard(ip)
-        if self._host.now() >= self._expiry.get(ip, PERMANENT):
-            self.delete(ip)
+        if self._host.now() >= (until := self._expiry.get(ip, PERMANENT)):
+            self.cut_off(ip, until + self.margin if self.has(ip) else 0.0)
         else:
             self._arm(ip)
 
@@ -152,7 +158,8 @@ class SimulatedAddressHolder:
         return last if is_needed and self._host.now() < last else None
 
     def prepare_to_keep(self, *, is_needed: bool) -> None:
-        """Do nothing: an address that has just expired is put back."""
+        """Say whether `release_all` may be asked to keep an address."""
+        self._kernel.margin = KEEP_MARGIN * (is_needed and self._host.has_filter)
 
     def release_all(self, needed: Mapping[str, float] = {}) -> tuple[Hold, ...]:
         """Remove the held addresses, or keep `needed` ones; none gets stuck."""

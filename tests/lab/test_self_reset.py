@@ -141,6 +141,7 @@ class Site:
         self.wait("the report", lambda: "announce" not in file.read_text())
         history = " ".join(shell(self.first, "clusterctl history").split())
         assert f"{self.holder.name} reset itself: announce did not stop" in history
+        assert "stop of announce " in history
         assert [e for host in self.rack.hosts for e in host.resets] == ["reboot"]
 
     def check_waiting_without_reset(self):

@@ -43,6 +43,9 @@ def main(arguments):
     parser.add_argument(
         "--many", action="store_true", help="only idle, with 50 resources"
     )
+    parser.add_argument(
+        "--failover", action="store_true", help="only that of an address and a unit"
+    )
     parser.add_argument("--cuts", type=int, default=3, help="power cuts of the holder")
     parser.add_argument("--portable", action="store_true", help="measure that package")
     options = parser.parse_args(arguments)
@@ -60,8 +63,7 @@ def main(arguments):
         for _ in range(options.n):
             for name, package in packages.items():
                 with packaged_cluster(package) as rack:
-                    figures = _many(rack) if options.many else _measure(rack, options)
-                    for row, value in figures:
+                    for row, value in _measure(rack, options):
                         rows[row][name].append(value)
     lines = [("", *packages, "Ratio"), ("---",) * 4]
     for row, columns in rows.items():
@@ -91,6 +93,37 @@ def packaged_cluster(package):
 
 
 def _measure(rack, options):
+    if options.many:
+        return _many(rack)
+    return (
+        _failovers(rack, options.cuts) if options.failover else _example(rack, options)
+    )
+
+
+def _failovers(rack, cuts):
+    """Measure an address whose server runs everywhere, then a group with that unit."""
+    unit = f"[Service]\nExecStart={sys.executable} /srv/api/server.py --port 80\n"
+    for host in rack.hosts:
+        host.path("/etc/systemd/system/web.service").write_text(unit)
+        host.run("systemctl", "daemon-reload")
+    resources = {
+        "vip": {"agent": "clusterd:VIP", "params": {"ip": VIP}},
+        "web": {"agent": "systemd:web"},
+    }
+    layouts = {
+        "an address": {"clones": {"webs": {"resource": "web"}}},
+        "an address and a unit": {"groups": {"site": {"members": ["vip", "web"]}}},
+    }
+    for name, layout in layouts.items():
+        for document in ({"resources": {}}, {"resources": resources, **layout}):
+            (rack.shared / "site.yaml").write_text(json.dumps(document))
+            apply = ("config", "apply", "/lab/site.yaml", "--yes", "--wait")
+            rack.hosts[0].run("clusterctl", *apply)
+        for _ in range(cuts):
+            yield f"Outage of {name} after a power cut (s)", _power_cut(rack)
+
+
+def _example(rack, options):
     first = rack.hosts[0]
     yield from _idle(rack, "no resources")
     example = ROOT / "examples/control-plane.yaml"

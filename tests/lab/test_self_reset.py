@@ -61,6 +61,13 @@ UNIT = {"agent": "systemd:announce"}
 OWN_AGENT = {"agent": "ocf:site:Announce"}
 COMMANDS = {"start_command": f"{AGENT} start", "stop_command": f"{AGENT} stop"}
 SCRIPT = {"agent": "clusterd:Script", "params": COMMANDS}
+RESTART_PAST_THE_LEASE = """\
+mkdir -p /run/systemd/system/clusterd.service.d
+cd /run/systemd/system/clusterd.service.d
+printf '[Service]\\nExecStartPre=/bin/sleep 4\\n' >slow.conf
+systemctl daemon-reload; systemctl restart clusterd
+rm slow.conf; systemctl daemon-reload
+"""
 PAST_THE_BOUND = 16.0
 """Seconds; more than the lease, the stop timeout of 6 s and the time for a reset."""
 
@@ -242,7 +249,7 @@ class TestThreeVoters:
         where = f"--node {site.holder.name}"
         shell(site.first, f"clusterctl maintenance on {where} --wait")
 
-        shell(site.holder, "systemctl restart clusterd")
+        shell(site.holder, RESTART_PAST_THE_LEASE)
 
         site.wait("its return", lambda: site.protection() == ["evidence"])
         assert (site.lines("stops"), site.workers()) == ([], [site.holder.name])

@@ -34,11 +34,11 @@ _BALANCER = {
 
 
 class PackagedPair:
-    """The nodes n1 and n2; a third host is their witness."""
+    """The nodes n1 and n2; a third host is their witness, or with `nodes` a node."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, nodes: int = 2) -> None:
         self.site, self.rack = site, site.rack
-        self.nodes = site.rack.hosts[:2]
+        self.nodes = site.rack.hosts[:nodes]
         self.can_fence = True
         self._document = {}
         self.power = power_switch.FenceServer(self.rack.shared / "power", self._switch)
@@ -50,7 +50,7 @@ class PackagedPair:
 
     def form(self, document: dict) -> None:
         form_on_rack(self.nodes, "--cluster=pair")
-        for witness in self.rack.hosts[2:]:
+        for witness in self.rack.hosts[len(self.nodes) :]:
             token = json.loads(self.site.ctl("cluster token --witness -o json"))
             self.site.ctl(f"cluster join {token['token']}", node=witness.name)
         self._document = {"load-balancers": {"web": _BALANCER}, **document}
@@ -185,15 +185,16 @@ def packaged_pair(
     configure: Callable[[Rack], dict],
     *,
     has_witness: bool = False,
+    nodes: int = 2,
 ) -> Iterator[PackagedPair]:
     """Yield a pair. `configure` runs before the boot, and returns its settings."""
     with contextlib.ExitStack() as stack:
-        rack = stack.enter_context(Rack(directory, hosts=2 + has_witness))
+        rack = stack.enter_context(Rack(directory, hosts=nodes + has_witness))
         document = configure(rack)
         may_double = document.get("defaults", {}).get("on-doubt") == "start"
         observer = Observer(rack, allows_two_holders=may_double)
         stack.callback(observer.stop)
-        pair = PackagedPair(Site(rack, observer))
+        pair = PackagedPair(Site(rack, observer), nodes)
         stack.callback(pair.power.stop)
         pair.site.install(package)
         stack.enter_context(pair.on_switch("post_backend.py", "8080"))

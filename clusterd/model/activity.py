@@ -29,6 +29,12 @@ def may_be_active(history: NodeHistory) -> bool:
     return history.last is None or not proves_stopped(history.last)
 
 
+def has_never_run(history: NodeHistory) -> bool:
+    """Tell whether an exclusive primitive has never been seen running there."""
+    record = history.protection
+    return record is not None and record.has_never_run and history.started is None
+
+
 def has_only_failed(history: NodeHistory) -> bool:
     """Tell whether the primitive has failed there without ever being seen running.
 

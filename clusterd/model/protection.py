@@ -51,6 +51,8 @@ class Protection:
     suspension: Suspension = Suspension.NONE
     has_never_run: bool = False
     """No start has succeeded there, and no probe has found it (log format 6)."""
+    attempted_agent: str = ""
+    """The agent of a start that was attempted while `has_never_run` (log format 6)."""
     deferral: float = 0.0
     """Seconds for which the guard keeps it for the stops that need it, before it uses
     force; see `state.deferrals` (log format 6)."""

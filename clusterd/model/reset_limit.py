@@ -10,6 +10,8 @@ RESETS_MAX = 2
 """A resource that causes so many resets within `RESET_WINDOW` is not started again."""
 RESET_WINDOW = 3600.0
 """Seconds."""
+SAME_OUTAGE = 10.0
+"""Resets within so many seconds count as one: no failover lay between them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,6 +34,8 @@ def limited_resources(resets: Iterable[SelfReset]) -> list[ResourceName]:
 def with_reset(resets: tuple[SelfReset, ...], new: SelfReset) -> tuple[SelfReset, ...]:
     """Add a reset, and drop those of its resource that no longer count."""
     own = [each for each in resets if each.resource == new.resource]
+    if any(abs(new.wall - each.wall) < SAME_OUTAGE for each in own):
+        return resets
     if len(own) < RESETS_MAX:
         own = [each for each in own if abs(new.wall - each.wall) < RESET_WINDOW]
     others = (each for each in resets if each.resource != new.resource)

@@ -24,27 +24,22 @@ from clusterd.fencing.race import DEFAULT_DELAY, Race
 from clusterd.fencing.request import Origin, Request
 from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import preview_target, race_margin
-from clusterd.model.activity import has_only_failed
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.fencing import CONFIRMED_BY, FenceAction, Fencing, FencingState
 from clusterd.model.identity_cache import IdentityCache
-from clusterd.model.membership import DAEMON_STOPPED, Member, MemberState
+from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
-from clusterd.model.resource import Release
 from clusterd.node.power_on import unfinished_reboots
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
+from clusterd.state.fencing_reasons import fencing_reasons
 from clusterd.state.held_resources import (
-    held_resources,
-    is_blocked,
-    release_bound,
     teardown_time,
 )
 from clusterd.state.node_priority import node_priorities, preferred_survivor
-from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
 REPROPOSE_INTERVAL = 1.0
@@ -359,15 +354,8 @@ class FencingDriver:
                 continue
             if self._is_spared(member, context) or _is_only_voter(member, context):
                 continue
-            held = [
-                name
-                for name, release in held_resources(context.state, member.name).items()
-                if release not in member.cleared
-                and not _ends_after_exit(member, release, context)
-                # It is in maintenance and would not be recovered elsewhere.
-                and not _is_suspended(context.state, member, name)
-                and not _only_waits(member, name, context)
-            ]
+            is_exiting = context.membership.peers.get(member.name).is_exiting
+            held = fencing_reasons(context.state, member, is_exiting=is_exiting)
             if not held or not self.can_fence(member.name, context.state):
                 continue
             if self._may_propose("fence", member.name, context.now):
@@ -584,34 +572,6 @@ def _is_back(member: Member, context: Context) -> bool:
     """Return whether a lost node would be readmitted but for its fencing."""
     spared = replace(context, state=replace(context.state, fencings=()))
     return isinstance(check_release(spared, member), Admit)
-
-
-def _ends_after_exit(member: Member, release: Release, context: Context) -> bool:
-    """Return whether the daemon has exited cleanly, and its guard ends this class."""
-    return (
-        context.membership.peers.get(member.name).is_exiting
-        and release in (Release.KERNEL, Release.PROCESS)
-        and release_bound(context.state, member, release) is not None
-    )
-
-
-def _only_waits(member: Member, name: ResourceName, context: Context) -> bool:
-    """Return whether a blocked resource is no reason to fence its lost node.
-
-    It is none if it has never run, or if an operator has stopped the daemon.
-    """
-    history = context.state.status.of(member.name, name)
-    if history is None or not is_blocked(history):
-        return False
-    is_exiting = context.membership.peers.get(member.name).is_exiting
-    has_exited = is_exiting or member.reason == DAEMON_STOPPED
-    return has_exited or has_only_failed(history)
-
-
-def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool:
-    history = state.status.of(member.name, name)
-    is_recorded = history is not None and history.protection is not None
-    return is_recorded and is_in_maintenance(state, name)
 
 
 @IdentityCache

@@ -8,7 +8,7 @@ from clusterd.model.exclusive import activating_operation
 from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT, RESET_LIMIT_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.reset_limit import RESET_WINDOW, RESETS_MAX
+from clusterd.model.reset_limit import RESET_WINDOW, RESETS_MAX, SAME_OUTAGE
 from clusterd.sim.checkers import InvariantError
 from clusterd.state.command import CleanUp, Command, Intend, ReportReset
 from clusterd.state.replicated import Replicated
@@ -70,7 +70,8 @@ class ResetChecker:
             if not _is_configured(state, name) or state.is_remote(report.node):
                 continue
             times = self._reports[name]
-            times.add(report.wall)
+            if all(abs(report.wall - each) >= SAME_OUTAGE for each in times):
+                times.add(report.wall)
             is_limited = len(times) >= RESETS_MAX and name not in self._limited_at
             if is_limited and max(times) - min(times) < RESET_WINDOW:
                 self._limited_at[name] = state.index

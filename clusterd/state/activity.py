@@ -5,7 +5,8 @@ from functools import partial
 from clusterd.model.activity import PROMOTED_CODES, may_be_active
 from clusterd.model.at_most_once import AtMostOnce
 from clusterd.model.exclusive import activating_operation
-from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone, primitives_of
 from clusterd.model.result import ExitCode
 from clusterd.model.status import NodeHistory
@@ -13,14 +14,20 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.replicated import Replicated
 
 
-def reset_for_probe(history: NodeHistory) -> NodeHistory | None:
+def reset_for_probe(state: Replicated, history: NodeHistory) -> NodeHistory | None:
     """Return the part of a history to keep when the node is probed again, or None.
 
     It may still be running, so its start operation is kept: the probe needs the same
-    parameters and name, and so does the stop if the primitive is removed first.
+    parameters and name, and so does the stop if the primitive is removed first. So is
+    its protection, which the node's guard follows until it has seen that probe.
     """
     operation = activating_operation(history)
-    if operation is None or not may_be_active(history):
+    is_protected = (
+        state.format >= BLOCKED_RESOURCE_FORMAT
+        and history.protection is not None
+        and state.configuration.top_of(history_name(history.instance)) is not None
+    )
+    if (operation is None and not is_protected) or not may_be_active(history):
         return None
     return NodeHistory(
         node=history.node,

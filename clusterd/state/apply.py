@@ -27,6 +27,7 @@ from clusterd.state.notifications import track_notifications
 from clusterd.state.operations import intend
 from clusterd.state.pair import set_tiebreaker
 from clusterd.state.promotions import track_promotions
+from clusterd.state.protection import upgrade_records
 from clusterd.state.rejoins import track_rejoins
 from clusterd.state.repairs import report_repair
 from clusterd.state.replicated import Replicated
@@ -116,7 +117,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
         case commands.ConfirmRestore():
             return confirm_restore(state, command)
         case commands.Finalize():
-            return finalize(state, command)
+            finalized, reply = finalize(state, command)
+            return upgrade_records(state, finalized), reply
         case commands.IssueToken():
             return enrolment.issue_token(state, command)
         case commands.RevokeToken():

@@ -148,10 +148,8 @@ def _is_exclusive(configuration: Configuration, name: ResourceName) -> bool:
 
 def after_configuration_change(state: Replicated, old: Configuration) -> Replicated:
     """Bring the status in line with the configuration that has just replaced `old`."""
-    state = remember_removed(state, old)
-    return suspend_for_maintenance(
-        inherit_from_removed(drop_unconfigured_needs(end_pauses(state)))
-    )
+    state = remember_removed(inherit_from_removed(state), old)
+    return suspend_for_maintenance(drop_unconfigured_needs(end_pauses(state)))
 
 
 def set_api_balancer(
@@ -183,8 +181,8 @@ def set_api_balancer(
     changed = replace(state, api_balancers=tuple(records.values()))
     if new != state.configuration:
         changed = replace(changed, configuration=new)
-        changed = remember_removed(changed, state.configuration)
-        changed = suspend_for_maintenance(inherit_from_removed(changed))
+        changed = remember_removed(inherit_from_removed(changed), state.configuration)
+        changed = suspend_for_maintenance(changed)
     event = entry(
         "load-balancer",
         command.summary,

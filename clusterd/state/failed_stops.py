@@ -17,7 +17,7 @@ from clusterd.model.resource import Release
 from clusterd.model.status import NodeHistory
 from clusterd.state.command import CleanUp
 from clusterd.state.history import append_history, entry
-from clusterd.state.kills import with_killed
+from clusterd.state.kills import with_more_killed
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.resource_state import parts_of
@@ -65,8 +65,7 @@ def apply_cleanup(state: Replicated, command: CleanUp) -> tuple[Replicated, Repl
         new = state.status.of(old.node, name)
         if new is None or new.needs_probe:
             # As after a kill, the probe will fail without showing a new failure.
-            known = state.status.killed.get(old.node, ())
-            state = with_killed(state, old.node, (*known, name))
+            state = with_more_killed(state, old.node, [name])
     return state, reply
 
 

@@ -19,6 +19,7 @@ from clusterd.model.release_class import stops_only_processes
 from clusterd.model.remote_placement import resources_on
 from clusterd.model.reset_rule import reset_rule
 from clusterd.model.resource import Release, primitives_of
+from clusterd.model.result import Outcome
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.safety.timing import BOUNDS
@@ -209,14 +210,22 @@ def effective_watchdog(state: Replicated, member: Member) -> float:
     if not watchdog or not (unleased := unleased_resources(state, member.name)):
         return watchdog
     is_covered = all(is_blocked(state.status.of(member.name, e)) for e in unleased)
-    is_certain = any(
-        record.configured is Release.FENCE
-        and record.suspension is Suspension.NONE
-        and not record.awaits
-        for each in state.status.histories_on(member.name)
-        if (record := each.protection) is not None
-    )
+    is_certain = any(map(_starves_watchdog, state.status.histories_on(member.name)))
     return watchdog if is_covered and is_certain else 0.0
+
+
+def _starves_watchdog(history: NodeHistory) -> bool:
+    """Tell whether the node's guard is known to have the rule `fence` for this.
+
+    A result of a monitor shows that the node has seen the class that it had reported.
+    """
+    record = history.protection
+    if record is None or record.awaits or record.suspension is not Suspension.NONE:
+        return False
+    is_seen = any(e.outcome is not Outcome.PENDING for e in history.monitors.values())
+    return _rule(history, record) is GuardRule.FENCE and (
+        record.configured is Release.FENCE or is_seen
+    )
 
 
 def is_blocked(history: NodeHistory | None) -> bool:

@@ -80,10 +80,8 @@ def isolated_state(
 ) -> Replicated:
     """Return a state with only those resources, unprobed, and only `node` online."""
     state, _ = admit(state, Admit(node=node, boot=boot, wall=wall, resumes=True))
-    names, old = (
-        scope_names(state.configuration),
-        _without_exit_bans(state, node).status,
-    )
+    names, before = scope_names(state.configuration), _without_exit_bans(state, node)
+    old = before.status
     holds = (e for e in old.holds if not (e.until_reboot and e.message == SERVICE_STOP))
     status = Status(
         holds=tuple(e for e in holds if e.resource is None or e.resource in names),
@@ -99,7 +97,7 @@ def isolated_state(
             each if each.name == node else replace(each, state=MemberState.OFFLINE)
             for each in state.members
         ),
-        status=status.with_histories_on(node, _to_probe(old, node, names)),
+        status=status.with_histories_on(node, _to_probe(before, node, names)),
         balancers={},
         fencings=(),
         history=(),
@@ -143,7 +141,7 @@ def report_isolation(
             for each in status.histories_on(node)
             if history_name(each.instance) not in names
         }
-        for each in (*_to_probe(status, node, names), *_reported(state, command)):
+        for each in (*_to_probe(state, node, names), *_reported(state, command)):
             reported = replace(each, reported_at=state.index)
             histories[history_name(each.instance)] = reported
         status = status.with_histories_on(node, list(histories.values()))
@@ -197,10 +195,11 @@ def predates_report(state: Replicated, operation: Operation, planned_at: int) ->
 
 
 def _to_probe(
-    status: Status, node: NodeName, names: frozenset[ResourceName]
+    state: Replicated, node: NodeName, names: frozenset[ResourceName]
 ) -> list[NodeHistory]:
-    own = (e for e in status.histories_on(node) if history_name(e.instance) in names)
-    return [left for each in own if (left := reset_for_probe(each)) is not None]
+    known = state.status.histories_on(node)
+    own = (each for each in known if history_name(each.instance) in names)
+    return [left for each in own if (left := reset_for_probe(state, each)) is not None]
 
 
 def _restricted(

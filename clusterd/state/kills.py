@@ -7,7 +7,7 @@ usual recovery, but it is not counted (docs/explanation/failure-recovery.md).
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clusterd.model.activity import may_be_active
+from clusterd.model.activity import has_never_run, may_be_active
 from clusterd.model.backoff import is_refused_probe
 from clusterd.model.exclusive import activating_operation, is_unleased
 from clusterd.model.format_changes import RECORDED_KILLS_FORMAT
@@ -32,7 +32,7 @@ def record_session_kills(
         for name in [history_name(each.instance)]
         if was_off or not is_unleased(state.configuration, name, each)
     )
-    return _with_more(state, node, names)
+    return with_more_killed(state, node, names)
 
 
 def attribute_to_kill(state: Replicated, result: OperationResult) -> OperationResult:
@@ -48,7 +48,7 @@ def track_kills(state: Replicated, result: OperationResult) -> Replicated:
     """Record a forced stop; forget a kill when nothing of it can be found any more."""
     node, name = result.node, history_name(result.instance)
     if result.after_kill:
-        return _with_more(state, node, [name])
+        return with_more_killed(state, node, [name])
     killed = state.status.killed.get(node, ())
     if name not in killed or result.outcome in (Outcome.LOST, Outcome.CANCELLED):
         return state
@@ -73,7 +73,10 @@ def with_killed(
     return replace(state, status=replace(state.status, killed=killed))
 
 
-def _with_more(
+def with_more_killed(
     state: Replicated, node: NodeName, names: Iterable[ResourceName]
 ) -> Replicated:
-    return with_killed(state, node, (*state.status.killed.get(node, ()), *names))
+    """Add those of these primitives that have run there."""
+    histories = ((name, state.status.of(node, name)) for name in names)
+    new = (name for name, each in histories if each is None or not has_never_run(each))
+    return with_killed(state, node, (*state.status.killed.get(node, ()), *new))

@@ -419,7 +419,9 @@ def _drop_released_history(
 def _histories_to_probe(state: Replicated, member: Member) -> list[NodeHistory]:
     """Return what is kept of a node's histories until it has been probed."""
     known = state.status.histories_on(member.name)
-    return [left for each in known if (left := reset_for_probe(each)) is not None]
+    return [
+        left for each in known if (left := reset_for_probe(state, each)) is not None
+    ]
 
 
 def _with_history(

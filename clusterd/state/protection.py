@@ -65,6 +65,8 @@ def after_dispatch(
         suspension = Suspension.ENDING
     is_first = history.started is None and state.format >= BLOCKED_RESOURCE_FORMAT
     old = old or Protection(release=release, has_never_run=is_first)
+    if old.has_never_run and operation.operation != "monitor":
+        old = replace(old, attempted_agent=operation.agent)
     return replace(
         old,
         release=most_cautious(old.release, release),
@@ -85,7 +87,7 @@ def after_result(history: NodeHistory, result: OperationResult) -> Protection | 
     if old is None or not may_be_active(history):
         return None
     if old.has_never_run and shows_activity(result):
-        old = replace(old, has_never_run=False)
+        old = replace(old, has_never_run=False, attempted_agent="")
     if old.awaits != result.operation_id:
         return old
     has_failed = result.outcome is not Outcome.DONE or history.failure is not None
@@ -115,13 +117,30 @@ def suspend_if_blocked(state: Replicated, history: NodeHistory) -> NodeHistory:
     if (
         state.format < BLOCKED_RESOURCE_FORMAT
         or record is None
-        or record.is_left_alone
+        or is_in_maintenance(state, history_name(history.instance))
         or member is None
         or member.state is not MemberState.ONLINE
         or not _is_blocked(state, history, record)
     ):
         return history
     return replace(history, protection=replace(record, suspension=Suspension.BLOCKED))
+
+
+def upgrade_records(before: Replicated, state: Replicated) -> Replicated:
+    """Complete the records of what has failed before `BLOCKED_RESOURCE_FORMAT`."""
+    if not before.format < BLOCKED_RESOURCE_FORMAT <= state.format:
+        return state
+    status = state.status
+    for each in state.status.history.values():
+        if (record := each.protection) is None or each.failure is None:
+            continue
+        primitive = state.configuration.primitive(history_name(each.instance))
+        agent = "" if primitive is None else str(primitive.agent)
+        new = replace(record, has_never_run=True, attempted_agent=agent)
+        candidate = replace(each, protection=new)
+        history = candidate if has_only_failed(candidate) else each
+        status = status.with_history(suspend_if_blocked(state, history))
+    return replace(state, status=status)
 
 
 def _is_blocked(state: Replicated, history: NodeHistory, record: Protection) -> bool:
@@ -232,16 +251,16 @@ def inherit_from_removed(state: Replicated) -> Replicated:
     removed: dict[tuple[NodeName, str], Protection] = {}
     for each in state.status.history.values():
         operation, record = activating_operation(each), each.protection
-        if (
-            operation
-            and record
-            and not configuration.top_of(history_name(each.instance))
-        ):
-            known = removed.get((each.node, operation.agent), record)
-            removed[each.node, operation.agent] = replace(
+        if record is None or configuration.top_of(history_name(each.instance)):
+            continue
+        if used := operation.agent if operation else record.attempted_agent:
+            known = removed.get((each.node, used), record)
+            removed[each.node, used] = replace(
                 record,
                 release=most_cautious(known.release, record.release),
                 stop_wait=max(known.stop_wait, record.stop_wait),
+                deferral_wait=max(known.deferral_wait, record.deferral_wait),
+                suspension=_inherited_suspension(known, record),
                 evidence=None,
                 awaits="",
             )
@@ -259,6 +278,11 @@ def inherit_from_removed(state: Replicated) -> Replicated:
         return state
     history = {**state.status.history, **inherited}
     return replace(state, status=replace(state.status, history=history))
+
+
+def _inherited_suspension(known: Protection, record: Protection) -> Suspension:
+    is_blocked = known.suspension is Suspension.BLOCKED
+    return Suspension.BLOCKED if is_blocked else record.suspension
 
 
 def is_in_maintenance(state: Replicated, name: ResourceName) -> bool:

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from clusterd.model.activity import has_only_failed, may_be_active
+from clusterd.model.activity import has_never_run, has_only_failed, may_be_active
 from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import BLOCKED_RESOURCE_FORMAT, PRUNING_FORMAT
 from clusterd.model.inheritance import longest_timeout
+from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName, history_name
 from clusterd.model.removed import RemovedPrimitive
 from clusterd.model.resource import OperationSpec, Primitive
@@ -14,6 +15,7 @@ from clusterd.model.status import NodeHistory, history_key
 from clusterd.model.stop_plan import direct_prerequisites
 from clusterd.state.attributes import drop_abandoned_attributes
 from clusterd.state.formats import FORMAT_3
+from clusterd.state.held_resources import is_blocked
 from clusterd.state.replicated import Replicated
 
 
@@ -50,8 +52,7 @@ def forget_stopped(state: Replicated, keys: Iterable[str]) -> Replicated:
         for key in (keys if state.format >= PRUNING_FORMAT else ())
         if (each := status.history.get(key)) is not None
         and configuration.top_of(history_name(each.instance)) is None
-        and not (each.pending or each.recurring)
-        and (not may_be_active(each) or _has_never_run(state, each))
+        and _needs_no_stop(state, each)
     }
     if not gone:
         return state
@@ -74,10 +75,20 @@ def _forget_resets(state: Replicated) -> Replicated:
     return replace(state, status=replace(status, resets=kept))
 
 
-def _has_never_run(state: Replicated, history: NodeHistory) -> bool:
-    """Tell whether it has only failed, and no failed start still lacks its stop."""
-    failure = history.failure
-    return (
+def _needs_no_stop(state: Replicated, history: NodeHistory) -> bool:
+    """Tell whether it is known to be stopped, or has only failed.
+
+    A failed start needs one attempt to stop it. On a lost node it is remembered, for a
+    successor under another name.
+    """
+    record, failure = history.protection, history.failure
+    if record is not None and is_blocked(history) and has_never_run(history):
+        member = state.member(history.node)
+        is_online = member is not None and member.state is MemberState.ONLINE
+        return is_online or not record.attempted_agent
+    if history.pending or history.recurring:
+        return False
+    return not may_be_active(history) or (
         state.format >= BLOCKED_RESOURCE_FORMAT
         and failure is not None
         and (failure.is_probe or failure.operation == "stop")

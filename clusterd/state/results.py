@@ -129,7 +129,7 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
         history = dict(status.history)
         del history[history_key(command.node, name)]
         status = replace(status, history=history)
-        if (kept := reset_for_probe(old)) is not None:
+        if (kept := reset_for_probe(state, old)) is not None:
             status = status.with_history(kept)
     elif old is not None:
         status = status.with_history(replace(old, last_failure=old.failure))
@@ -480,7 +480,7 @@ def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     is_configured = state.configuration.top_of(history_name(history.instance))
     # Its release class holds until the probe's result.
     is_protected = history.protection is not None and bool(is_configured)
-    kept = reset_for_probe(history)
+    kept = reset_for_probe(state, history)
     if state.format < FORMAT_3:
         return kept if is_protected else None
     if kept is None or not _is_beyond_probing(history):

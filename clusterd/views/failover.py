@@ -3,8 +3,10 @@
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
+from clusterd.model.activity import has_never_run
 from clusterd.model.constraint import Colocation
 from clusterd.model.data_loss import data_refusals, required_replicas, staying_instances
+from clusterd.model.drain import is_service_stopped
 from clusterd.model.exclusive import release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -24,7 +26,7 @@ from clusterd.model.status import HoldKind
 from clusterd.state.activity import promoted_nodes
 from clusterd.state.bans import is_banned, is_promotion_banned
 from clusterd.state.documents import ProtectionDocument, ResourceDocument
-from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.held_resources import held_resources, is_blocked, release_bound
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
@@ -69,11 +71,20 @@ def failover_condition(state: Replicated, name: ResourceName, node: NodeName) ->
     release = release_in_force(state.configuration, name, state.status.of(node, name))
     if member is None or release is None or release in member.cleared:
         return ""
-    if release_bound(state, member, release) is not None:
+    history = state.status.of(node, name)
+    is_stopped = is_service_stopped(state.status, node)
+    if history is not None and is_blocked(history) and has_never_run(history):
+        how = (
+            f"it has only failed there; bring {node} back, or if you are certain that"
+            f" it is off: clusterctl node confirm-off {node}"
+        )
+    elif release_bound(state, member, release) is not None:
         until = _WAITS.get(
             release, "the lost node's lease (permission to run resources) has expired"
         )
         how = f"it fails over automatically after {until}"
+    elif is_stopped and state.fencing_of(node) is None:
+        how = f"on {node}: systemctl start clusterd"
     elif state.configuration.has_fencing:
         how = f"it fails over when {node} is fenced"
     else:

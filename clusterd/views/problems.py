@@ -78,7 +78,7 @@ from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import lacks_promoted, presence_by_node
 from clusterd.views.self_reset import expected_resets, past_resets, self_reset_problems
-from clusterd.views.stops import ignored_stop_problems, override_hint
+from clusterd.views.stops import ignored_stop_problems, mistake_hint, override_hint
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 _LIST_FAILURES = ("resource-failed", "resource-not-running", "resource-not-promoted")
@@ -511,9 +511,14 @@ def _failure_hint(resource: Resource, state: Replicated, failed: Failed) -> str:
     found = _failures_of(resource, failed)
     if repair := repair_hint(state, resource, [each.count.node for each in found]):
         return f"{repair}, then: {cleanup}"
+    mistakes = (mistake_hint(state, part.name) for part in primitives_of(resource))
+    mistake = next(filter(None, mistakes), "")
     for each in found:
         if override := override_hint(state, resource.name, each.count.node):
-            return f"correct the cause, then: {cleanup}; {override}"
+            first = mistake or f"correct the cause, then: {cleanup}"
+            return f"{first}; {override}"
+    if mistake:
+        return mistake
     fatal = [f for f in found if f.result and f.result.code is ExitCode.NOT_CONFIGURED]
     if not fatal:
         return cleanup
@@ -548,17 +553,21 @@ def _cause(
     resource: Resource, state: Replicated, failed: Failed
 ) -> tuple[ProblemKind, str]:
     """Return the first reason in the replicated state why `resource` is not running."""
-    failed_on = ""
+    failed_on, waiting = "", []
     for part in primitives_of(resource):
         seen = presence_by_node(part, state)
         if lost := [each.node for each in seen if each.presence is Presence.UNKNOWN]:
             nodes = "node" if len(lost) == 1 else "nodes"
             text = f"it may still be running on lost {nodes} {abbreviate(lost)}"
             condition = failover_condition(state, part.name, lost[0])
-            return "resource-on-lost-node", "; ".join(filter(None, (text, condition)))
+            if condition:
+                return "resource-on-lost-node", f"{text}; {condition}"
+            waiting.append(text)
         for each in seen:
             if each.presence in (Presence.BLOCKED, Presence.FAILED):
                 failed_on = failed_on or f"it failed on {each.node}"
+    if waiting:
+        return "resource-on-lost-node", waiting[0]
     failures = describe_failures(_failures_of(resource, failed))
     held = [
         e.node for e in state.status.rejoins if e.reason and e.clone == resource.name
@@ -625,7 +634,7 @@ def _other_failures(
             name,
             f"{text} failed earlier",
             describe_failures(counted),
-            f"clusterctl cleanup {name}",
+            mistake_hint(state, name) or f"clusterctl cleanup {name}",
             counted[0].count.last_wall,
         )
 

@@ -109,8 +109,8 @@ def past_resets(state: Replicated, now_wall: float) -> Iterator[ProblemDocument]
         nodes = list(dict.fromkeys(e.node for e in resets if e.resource == name))
         cause = f"without quorum, its stop {last.error or 'did not end in time'}"
         if name in limited:
-            text = f"{name} is not started again: it keeps causing resets"
-            cause = f"{abbreviate(nodes)} reset {RESETS_MAX} times in an hour; {cause}"
+            text = f"{name} cannot fail over or start again: it keeps causing resets"
+            cause = f"{RESETS_MAX} resets in an hour, of {abbreviate(nodes)}; {cause}"
         elif now_wall - last.wall < RESET_WINDOW:
             text = f"{name} caused a reset of {last.node}"
         else:
@@ -135,6 +135,7 @@ def expected_resets(state: Replicated) -> Iterator[ProblemDocument]:
             for name, rule in guard_rules(state, node).items()
             if (history := state.status.of(node, name)) is not None
             and has_failed_stop(history)
+            and history.started is not None
             and _resets_for(state, member, history, rule)
         ]
         if not names:

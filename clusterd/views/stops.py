@@ -2,13 +2,15 @@
 
 from collections.abc import Iterator
 
-from clusterd.model.activity import may_be_active
+from clusterd.model.activity import has_never_run, may_be_active
 from clusterd.model.agent import SCRIPT
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.failed_stops import is_remembered, unconfirmed_stops
+from clusterd.state.held_resources import is_blocked
+from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
@@ -27,6 +29,21 @@ def override_hint(state: Replicated, name: ResourceName, node: NodeName) -> str:
             f" the upgrade, and run: {step}"
         )
     return f"if you have stopped it by hand: {step}"
+
+
+def mistake_hint(state: Replicated, name: ResourceName) -> str:
+    """Say what to do about a primitive that is blocked and has never run; else ""."""
+    histories = (state.status.of(node, name) for node in state.status.nodes_with(name))
+    held = [each for each in histories if each is not None and may_be_active(each)]
+    if state.configuration.top_of(name) is None:
+        return ""
+    if not held or not all(is_blocked(e) and has_never_run(e) for e in held):
+        return ""
+    nodes = abbreviate([each.node for each in held])
+    return (
+        f"it has only failed on {nodes}; correct the parameters or the host, then:"
+        f" clusterctl cleanup {name}; if it was added by mistake, remove it"
+    )
 
 
 def ignored_stop_problems(state: Replicated) -> Iterator[ProblemDocument]:

@@ -110,7 +110,7 @@ def with_remotes_evicted(state: Replicated, wall: float) -> Replicated:
     history = {
         key: left
         for key, each in state.status.history.items()
-        if (left := reset_for_probe(each) if each.node in remotes else each)
+        if (left := reset_for_probe(state, each) if each.node in remotes else each)
     }
     status = replace(state.status, history=history)
     return replace(state, members=members, status=status)

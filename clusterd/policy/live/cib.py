@@ -36,7 +36,7 @@ from clusterd.policy.live.cib_configuration import (
     resources,
     tags,
 )
-from clusterd.policy.live.cib_failures import with_passing_failures
+from clusterd.policy.live.cib_failures import is_set_aside, with_passing_failures
 from clusterd.policy.live.cib_history import (
     CHANGED,
     history_resource,
@@ -194,9 +194,10 @@ def _history_resources(
 ) -> tuple[HistoryResource, ...]:
     """Return the operation histories of an online or lost node (HIS-2).
 
-    Three kinds are omitted. One is a configured resource that needs a probe. A removed
+    Four kinds are omitted. One is a configured resource that needs a probe. A removed
     resource that never started has no known agent, and stays until a cleanup. One that
     has failed over would count as active twice, and so lose its stickiness (PLC-22).
+    On a lost node, one that has never run would hold back its prerequisites.
     """
     if member is None or member.state not in (MemberState.ONLINE, MemberState.LOST):
         return ()
@@ -207,7 +208,9 @@ def _history_resources(
         )
         for name, history in histories.get(member.name, ())
         if (
-            not history.needs_probe and not has_failed_over(state, name, member)
+            not history.needs_probe
+            and not has_failed_over(state, name, member)
+            and not (member.state is MemberState.LOST and is_set_aside(state, history))
             if name in primitives
             else recorded_operation(history) is not None
         )

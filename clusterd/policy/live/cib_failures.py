@@ -6,6 +6,7 @@ at-most-once check still reads the real results.
 
 from dataclasses import replace
 
+from clusterd.model.activity import has_never_run
 from clusterd.model.backoff import (
     has_failed_stop,
     is_ignored_stop,
@@ -16,7 +17,9 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.format_changes import WIDER_RETRIES_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.protection import Suspension
+from clusterd.model.resource import Clone
+from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import NodeHistory
 from clusterd.policy.live.cib_rollouts import with_histories, without_fatal_errors
 
@@ -29,6 +32,9 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
     ignored: set[tuple[NodeName, ResourceName]] = set()
     for key, history in state.status.history.items():
         if (failure := history.last_failure) is None:
+            continue
+        if has_failed_stop(history) and is_set_aside(state, history):
+            changed[key] = _never_expiring(_as_refused_probe(history, failure))
             continue
         if failure.operation == "stop" and _has_stopped_since(history, failure):
             # It would get the node fenced as soon as fencing becomes possible.
@@ -54,6 +60,34 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
         )
         state = replace(state, status=replace(state.status, fail_counts=counts))
     return with_histories(state, changed)
+
+
+def is_set_aside(state: ClusterState, history: NodeHistory) -> bool:
+    """Tell whether a primitive is blocked there without ever having run.
+
+    The scheduler is not told that it may be active, or its prerequisites would wait for
+    its stop. `exclusion` and `fencing` still keep it from starting elsewhere.
+    """
+    record = history.protection
+    top = state.configuration.top_of(history_name(history.instance))
+    return (
+        record is not None
+        and record.suspension is Suspension.BLOCKED
+        and has_never_run(history)
+        and top is not None
+        and not isinstance(top, Clone)
+    )
+
+
+def _as_refused_probe(history: NodeHistory, stop: OperationResult) -> NodeHistory:
+    probe = replace(
+        stop,
+        operation="monitor",
+        outcome=Outcome.DONE,
+        code=ExitCode.BAD_ARGUMENTS,  # HIS-43, HIS-53
+        expected=ExitCode.NOT_RUNNING,
+    )
+    return with_only_result(replace(history, pending=()), probe)
 
 
 def is_probe_set_aside(state: ClusterState, history: NodeHistory) -> bool:

@@ -22,6 +22,7 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.policy.live.cib_failures import is_set_aside
 from clusterd.policy.live.promotions import corrections, paused_instances
 from clusterd.policy.live.remote_members import remote_members
 
@@ -73,6 +74,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from _rejoin_bans(state)
     yield from _pause_bans(state)
     yield from _reset_bans(state)
+    yield from _blocked_bans(state)
     yield from _serving_proxies(state)
     for each in corrections(state):
         yield HoldLocation(
@@ -163,16 +165,37 @@ def _pause_bans(state: ClusterState) -> Iterator[HoldLocation]:
 
 def _reset_bans(state: ClusterState) -> Iterator[HoldLocation]:
     """Keep a resource that keeps resetting hosts off the nodes that do not run it."""
+    what, hint = f"has caused {RESETS_MAX} resets within an hour", "to start it again"
     for name in limited_resources(state.status.resets):
-        if (top := state.configuration.top_of(name)) is None:
-            continue  # The state is a part of the cluster.
+        step = f"{hint}: clusterctl cleanup {name}"
+        yield from _start_bans(state, name, f"resets-{name}", f"{name} {what}", step)
+
+
+def _blocked_bans(state: ClusterState) -> Iterator[HoldLocation]:
+    """Keep a resource that cannot start from drawing its group to another node."""
+    blocked = {
+        history_name(each.instance): each.node
+        for each in state.status.history.values()
+        if each.protection is not None and is_set_aside(state, each)
+    }
+    for name, node in blocked.items():
+        what = f"{name} has only failed on {node}, and is not known to be stopped there"
+        step = f"correct the cause, then: clusterctl cleanup {name}"
+        yield from _start_bans(state, name, f"blocked-{name}", what, step)
+
+
+def _start_bans(
+    state: ClusterState, name: ResourceName, identity: str, what: str, hint: str
+) -> Iterator[HoldLocation]:
+    """Ban a primitive from the nodes on which it has not been started."""
+    if (top := state.configuration.top_of(name)) is not None:
         is_anonymous = isinstance(top, Clone) and not top.copies
         for member in state.members:
             if activating_operation(state.status.of(member.name, name)) is None:
                 yield HoldLocation(
-                    id=f"resets-{member.name}-{name}",
-                    what=f"{name} has caused {RESETS_MAX} resets within an hour",
-                    author=f"to start it again: clusterctl cleanup {name}",
+                    id=f"{identity}-{member.name}",
+                    what=what,
+                    author=hint,
                     resource=top.name if is_anonymous else name,
                     node=member.name,
                     score=-INFINITY,

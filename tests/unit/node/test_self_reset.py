@@ -168,7 +168,9 @@ def places(world):
     return [name for name, each in world.computers.items() if each.active]
 
 
-@pytest.mark.parametrize(("apart", "is_limited"), [(100.0, True), (4000.0, False)])
+@pytest.mark.parametrize(
+    ("apart", "is_limited"), [(100.0, True), (4000.0, False), (2.0, False)]
+)
 def test_second_reset_in_an_hour_ends_the_starts_until_a_cleanup(apart, is_limited):
     world = cluster()
     for node, wall in ((N1, WALL - apart), (N2, WALL)):

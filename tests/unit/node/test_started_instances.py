@@ -345,7 +345,7 @@ def test_cleanup_after_a_lost_probe_keeps_the_old_address():
     site.request(MAINTENANCE)
     site.apply(primitive("ip: new"))
     host, state = site.host(), site.world.state(N1)
-    history = reset_for_probe(state.status.of(host, "x"))
+    history = reset_for_probe(state, state.status.of(host, "x"))
     lost = replace(
         state.status.of(host, "x").last, operation="monitor", outcome=Outcome.LOST
     )

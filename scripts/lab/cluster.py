@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from subprocess import CompletedProcess
 from typing import cast
@@ -164,15 +165,19 @@ class Cluster:
 
     def apply(self, file: Path) -> None:
         """Apply a configuration and wait until the cluster has settled."""
-        self.ctl(
-            self._live_nodes(None)[0],
-            "config",
-            "apply",
-            str(file),
-            "--yes",
-            "--no-wait",
-        )
+        self.submit(file)
         self.wait("everything runs", lambda: self.is_healthy(self.status()), 60.0)
+
+    def submit(self, file: Path) -> None:
+        """Apply a configuration and wait until its transition has ended.
+
+        A follower's status is `stable` until the first operation is in the log, so it
+        cannot show that. After a timeout, the caller's own check says what is missing.
+        """
+        node = self._live_nodes(None)[0]
+        self.ctl(node, "config", "apply", str(file), "--yes", "--no-wait")
+        with suppress(ApiError):
+            self._client(node).request("wait", timeout=60.0)
 
     def ctl(
         self, node: Host, *words: str, check: bool = True, timeout: float = 30.0

@@ -78,8 +78,7 @@ def configure(
     file.write_text(
         CONFIGURATION.format(vip=VIP, command=command, policy=policy, more=more)
     )
-    words = ("config", "apply", str(file), "--yes", "--no-wait")
-    cluster.ctl(cluster.lab.nodes[0], *words)
+    cluster.submit(file)
 
 
 @contextlib.contextmanager

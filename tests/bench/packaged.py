@@ -221,6 +221,8 @@ def _power_cut(rack):
         traffic.stop()
     holder.power_on()
     holder.await_boot()
-    holder.run("clusterctl", "wait", holder.name, "--for", "online")
-    holder.run("clusterctl", "wait")
+    # Until it has caught up, the rebooted node answers from its old state.
+    other = next(each for each in rack.hosts if each is not holder)
+    other.run("clusterctl", "wait", holder.name, "--for", "online")
+    other.run("clusterctl", "wait")
     return seconds

@@ -11,7 +11,7 @@ from tests.lab.test_self_reset import AGENT, OWN_AGENT, packaged_site
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.long,
+    pytest.mark.light,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 
@@ -40,6 +40,7 @@ def problems(host):
     return {each["kind"]: each for each in status.get("problems", ())}
 
 
+@pytest.mark.long
 def test_reason_and_error_survive_a_full_disk(site):
     holder, device = site.holder, site.rack.add_loop_device()
     shell(holder, f"systemctl stop clusterd; rm -r {DATA}/reserve; mv {DATA} /srv/data")

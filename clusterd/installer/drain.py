@@ -125,5 +125,5 @@ def _wait_for_moves(client: LocalClient) -> str:
         with suppress(ApiError):  # If that lasts, the wait ends too.
             if (obstacle := drain_obstacle(_status(client))) is None:
                 progressed = time.monotonic()
-            elif time.monotonic() > progressed + obstacle.patience:
+            elif time.monotonic() > progressed + obstacle.grace_period:
                 return obstacle.text

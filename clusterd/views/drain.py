@@ -17,7 +17,7 @@ class DrainObstacle(NamedTuple):
     """Why a drain makes no progress, and for how many seconds that may be transient."""
 
     text: str
-    patience: float
+    grace_period: float
 
 
 def has_exclusive_resources(status: StatusDocument) -> bool:

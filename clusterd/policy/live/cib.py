@@ -36,7 +36,10 @@ from clusterd.policy.live.cib_configuration import (
     resources,
     tags,
 )
-from clusterd.policy.live.cib_failures import is_set_aside, with_passing_failures
+from clusterd.policy.live.cib_failures import (
+    is_blocked_before_start,
+    with_passing_failures,
+)
 from clusterd.policy.live.cib_history import (
     CHANGED,
     history_resource,
@@ -210,7 +213,10 @@ def _history_resources(
         if (
             not history.needs_probe
             and not has_failed_over(state, name, member)
-            and not (member.state is MemberState.LOST and is_set_aside(state, history))
+            and not (
+                member.state is MemberState.LOST
+                and is_blocked_before_start(state, history)
+            )
             if name in primitives
             else recorded_operation(history) is not None
         )

@@ -33,7 +33,7 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
     for key, history in state.status.history.items():
         if (failure := history.last_failure) is None:
             continue
-        if has_failed_stop(history) and is_set_aside(state, history):
+        if has_failed_stop(history) and is_blocked_before_start(state, history):
             changed[key] = _never_expiring(_as_refused_probe(history, failure))
             continue
         if failure.operation == "stop" and _has_stopped_since(history, failure):
@@ -42,7 +42,7 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
             if is_ignored_stop(state.configuration, failure):
                 # Its count would ban the node where it has just started again.
                 ignored.add((history.node, history_name(history.instance)))
-        elif is_probe_set_aside(state, history):
+        elif is_probe_repeated(state, history):
             masked = replace(failure, code=ExitCode.BAD_ARGUMENTS)  # HIS-43, HIS-53
             changed[key] = with_only_result(history, masked)
         elif failure.code is ExitCode.NOT_CONFIGURED and retries_enabled(
@@ -62,7 +62,7 @@ def with_passing_failures(state: ClusterState) -> ClusterState:
     return with_histories(state, changed)
 
 
-def is_set_aside(state: ClusterState, history: NodeHistory) -> bool:
+def is_blocked_before_start(state: ClusterState, history: NodeHistory) -> bool:
     """Tell whether a primitive is blocked there without ever having run.
 
     The scheduler is not told that it may be active, or its prerequisites would wait for
@@ -90,7 +90,7 @@ def _as_refused_probe(history: NodeHistory, stop: OperationResult) -> NodeHistor
     return with_only_result(replace(history, pending=()), probe)
 
 
-def is_probe_set_aside(state: ClusterState, history: NodeHistory) -> bool:
+def is_probe_repeated(state: ClusterState, history: NodeHistory) -> bool:
     """Tell whether a "not configured" probe is repeated instead of recovered from.
 
     The recovery would restart an instance that is healthy on another node.

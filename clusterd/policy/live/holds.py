@@ -22,7 +22,7 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.policy.live.cib_failures import is_set_aside
+from clusterd.policy.live.cib_failures import is_blocked_before_start
 from clusterd.policy.live.promotions import corrections, paused_instances
 from clusterd.policy.live.remote_members import remote_members
 
@@ -176,7 +176,7 @@ def _blocked_bans(state: ClusterState) -> Iterator[HoldLocation]:
     blocked = {
         history_name(each.instance): each.node
         for each in state.status.history.values()
-        if each.protection is not None and is_set_aside(state, each)
+        if each.protection is not None and is_blocked_before_start(state, each)
     }
     for name, node in blocked.items():
         what = f"{name} has only failed on {node}, and is not known to be stopped there"

@@ -21,7 +21,7 @@ from clusterd.model.score import INFINITY
 from clusterd.model.status import Operation, history_key
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.live.cib import to_cib
-from clusterd.policy.live.cib_failures import is_probe_set_aside
+from clusterd.policy.live.cib_failures import is_probe_repeated
 from clusterd.policy.live.context import DecisionContext, base_name, leaves
 from clusterd.policy.live.operation_builder import build_operation
 from clusterd.policy.world.action import Action
@@ -94,7 +94,7 @@ def _due(context: DecisionContext) -> tuple[list[FailCount], list[FailCount]]:
             continue
         if not known or any(each.blocked or not each.managed for each in known):
             continue
-        if is_probe_set_aside(state, history):
+        if is_probe_repeated(state, history):
             probes.append(count)  # Also on a forbidden node: it holds up a failover.
         elif not is_ready_for_retry(state, count):
             continue

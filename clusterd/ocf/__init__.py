@@ -23,6 +23,7 @@ __all__ = [
     "command",
     "connection",
     "daemon",
+    "disk",
     "exit_code",
     "faults",
     "http_check",

@@ -20,6 +20,26 @@ from clusterd.ocf import exit_code
 IN_PROGRESS = "in progress: "
 """Begin the reason of `Degraded` with this if it will end by itself, as a copy does.
 clusterd then alerts only if it lasts."""
+NO_FAILOVER = "cannot fail over: "
+"""Begin the reason of `Degraded` with this if something that a failover needs does not
+work. clusterd then reports that the resource cannot fail over."""
+NOT_SERVING = "not serving: "
+"""Begin the reason of `Degraded` with this if clients cannot work, but no restart or
+failover would help. The health is `FAILED` unless another instance serves."""
+
+
+def degraded_reason(warnings: list[str]) -> str:
+    """Join warnings, the most severe first: only the first prefix has an effect."""
+
+    def rank(text: str) -> tuple[bool, bool, bool]:
+        return (
+            not text.startswith(NOT_SERVING),
+            not text.startswith(NO_FAILOVER),
+            text.startswith(IN_PROGRESS),
+        )
+
+    first, *others = sorted(dict.fromkeys(warnings), key=rank)
+    return "; ".join((first, *(each.removeprefix(NO_FAILOVER) for each in others)))
 
 
 class AgentFault(Exception):

@@ -44,6 +44,7 @@ from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence
+from clusterd.views.degraded import degraded_problems
 from clusterd.views.disks import disk_problems, slow_disk_problems
 from clusterd.views.failover import (
     NEEDS_FENCING,
@@ -131,7 +132,7 @@ def problems(
     found += _other_failures(state, failed, [e for e in found if "planned" not in e])
     found += [
         *_rollout_problems(state, work),
-        *_degraded(state),
+        *_degraded(state, work),
         *unmonitored_problems(state),
     ]
     found += _failover_problems(state, resources, protection, work)
@@ -181,6 +182,13 @@ def _failover_problems(
         top = state.configuration.top_of(ResourceName(name))
         is_planned = work.adds_node if top is None else work.awaits_replica(top)
         yield marked(found, is_planned=is_planned and each.cause != NEEDS_FENCING)
+
+
+def _degraded(state: Replicated, work: PlannedWork) -> Iterator[ProblemDocument]:
+    for each in degraded_problems(state):
+        top = state.configuration.top_of(ResourceName(each["what"]))
+        awaits_replica = top is not None and work.awaits_replica(top)
+        yield marked(each, is_planned=each["kind"] == "no-failover" and awaits_replica)
 
 
 def _split_brain(local: LocalView) -> Iterator[ProblemDocument]:
@@ -416,29 +424,6 @@ def _failed_notifications(state: Replicated) -> Iterator[ProblemDocument]:
             "notification-failed", "warning", name, text, cause, hint, since
         )
         yield _on(found, [last])
-
-
-def _degraded(state: Replicated) -> Iterator[ProblemDocument]:
-    """Report each resource whose monitor says that it runs, but is degraded."""
-    online = {each.name for each in state.members if each.state is MemberState.ONLINE}
-    degraded: dict[ResourceName, list[OperationResult]] = {}
-    for history in state.status.history.values():
-        for result in history.monitors.values():
-            if result.is_degraded and history.node in online:
-                degraded.setdefault(history_name(history.instance), []).append(result)
-    for name, results in sorted(degraded.items()):
-        nodes = abbreviate(sorted({each.node for each in results}))
-        last = max(results, key=lambda each: each.finished_wall)
-        text, hint = f"{name} is degraded on {nodes}", f"clusterctl explain {name}"
-        cause = last.reason or f"its {last.operation} returned {last.code.value}"
-        since = last.finished_wall
-        reasons = {e.reason: e.node for e in sorted(results, key=lambda e: e.node)}
-        if len(reasons) > 1 and all(reasons):
-            cause = "; ".join([f"{node}: {why}" for why, node in reasons.items()][:3])
-        found = problem("resource-degraded", "warning", name, text, cause, hint, since)
-        if all(each.startswith("in progress: ") for each in reasons):
-            found["requested"] = True
-        yield _on(found, results)
 
 
 def _not_promoted(

@@ -39,6 +39,7 @@ from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.certificates import certificate_problems
+from clusterd.views.degraded import is_outage
 from clusterd.views.failures import failed_starts, failure_document, failures
 from clusterd.views.lease_end import observed_state
 from clusterd.views.legacy_text import entry_operation, entry_subjects
@@ -216,6 +217,8 @@ def _health(
         return "FAILED"
     kinds = {each["kind"] for each in found if "planned" not in each}
     if "resource-commits-blocked" in kinds or has_pool_outage(state, resources, work):
+        return "FAILED"
+    if any(map(is_outage, found)):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from lxml import etree
 
-from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
+from clusterd.model.agent import (REPORT, AgentMetadata, AgentName, OperationAdvice, Parameter)
 
 SIZE_MAX = 1 << 20
 """Bytes. The longest metadata of 154 known agents has 60 000."""
@@ -18,6 +18,8 @@ ELEMENTS_MAX = 20_000
 
 RELEASE_TAG = "clusterd-release"
 """The `tag` of the `<special>` element, OCF's place for vendor extensions."""
+REPORT_TAG = "clusterd-report"
+"""OCF does not reserve the action name `report`, so an agent must also have this tag."""
 
 _PRIVATE = frozenset({"password", "passwd", "user"})
 """Treated as secret if the agent marks no parameter private. Source: Pacemaker."""
@@ -67,6 +69,8 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
         parameters=tuple(parameters),
         operations=tuple(_advice(e, agent) for e in root.iterfind(".//action")),
         release=_release(root, agent),
+        has_report=root.find(f"special[@tag='{REPORT_TAG}']") is not None
+        and root.find(f".//action[@name='{REPORT}']") is not None,
     )
 
 

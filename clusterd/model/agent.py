@@ -5,6 +5,8 @@ from enum import Enum
 
 RELOAD = "reload-agent"
 """The OCF 1.1 action that applies changed parameters without a restart."""
+REPORT = "report"
+"""clusterd's own action, which prints the columns of `resource show`."""
 
 
 class Standard(Enum):
@@ -134,6 +136,8 @@ class AgentMetadata:
     operations: tuple[OperationAdvice, ...] = ()
     release: str = ""
     """The release class that the agent declares, as a value of `Release`, or empty."""
+    has_report: bool = False
+    """The agent lists the action `report`, and declares that it is clusterd's."""
 
     @property
     def secret_parameters(self) -> tuple[str, ...]:

@@ -53,6 +53,8 @@ class Agent:
     Declare parameters as class attributes, set `operations = offers(...)`, and write
     one method per operation (`reload-agent` is `reload_agent`). A method returns None
     or an exit code, or raises an `AgentFault`. Pass the class to `program.run`.
+
+    The optional `report(self) -> dict[str, str]` returns columns for `resource show`.
     """
 
     version = "1.0"

@@ -7,7 +7,7 @@ OCF_VERSION = "1.1"
 _GRAMMAR = """\
 <!DOCTYPE resource-agent [
   <!ELEMENT resource-agent (version, longdesc, shortdesc, parameters, actions,
-    special?)>
+    special*)>
   <!ATTLIST resource-agent name CDATA #REQUIRED version CDATA #IMPLIED>
   <!ELEMENT version (#PCDATA)>
   <!ELEMENT longdesc (#PCDATA)>
@@ -56,6 +56,8 @@ def metadata(agent: type[Agent]) -> str:
     release = next(vars(e)["release"] for e in agent.__mro__ if "release" in vars(e))
     if isinstance(release, str) and release:
         lines.append(f'  <special tag="clusterd-release">{quote(release)}</special>')
+    if _has_report(agent):
+        lines.append('  <special tag="clusterd-report"/>')
     lines.append("</resource-agent>")
     return "\n".join(lines) + "\n"
 
@@ -90,6 +92,18 @@ def quote(text: str) -> str:
 def seconds(span: float) -> str:
     """Format a duration in seconds, or in milliseconds if it is under a second."""
     return f"{span:g}s" if span >= 1 or span == 0 else f"{span * 1000:g}ms"
+
+
+def _has_report(agent: type[Agent]) -> bool:
+    """Tell whether the action `report` supplies the columns of `resource show`.
+
+    Its method must be declared to return a `dict`. An agent may have an action of that
+    name for another purpose, which a user with role `read` must not start.
+    """
+    if all(each.name != "report" for each in agent.operations):
+        return False
+    annotations = getattr(getattr(agent, "report", None), "__annotations__", {})
+    return str(annotations.get("return")).startswith("dict[")
 
 
 def _parameter(parameter: Parameter) -> list[str]:

@@ -99,8 +99,12 @@ def _dispatch(agent: type[Agent], call: Call) -> int:
         if call.action == "stop" and agent.is_stopped_if_invalid:
             return exit_code.SUCCESS
         raise
-    code = getattr(instance, method)()
-    return exit_code.SUCCESS if code is None else int(code)
+    result = getattr(instance, method)()
+    if call.action == "report" and isinstance(result, dict):
+        for name, value in result.items():
+            sys.stdout.write(f"{name}={' '.join(str(value).splitlines())}\n")
+        return exit_code.SUCCESS
+    return exit_code.SUCCESS if result is None else int(result)
 
 
 def _print_metadata(agent: type[Agent]) -> int:

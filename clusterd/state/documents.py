@@ -183,8 +183,8 @@ class HoldDocument(TypedDict):
 class ResourceDocument(TypedDict):
     """A primitive, a group with its members, or a clone with its instances.
 
-    `usage` is set only by `resource show`. `shared_name` is the name that agents use
-    for all named instances of a clone.
+    `usage` and `instances` are set only by `resource show`. `shared_name` is the name
+    that agents use for all named instances of a clone.
     """
 
     name: str
@@ -202,6 +202,7 @@ class ResourceDocument(TypedDict):
     members: list["ResourceDocument"]
     shared_name: NotRequired[str]
     usage: NotRequired[list["UsageDocument"]]
+    instances: NotRequired[list["InstanceDocument"]]
 
 
 class RelationDocument(TypedDict):
@@ -247,6 +248,21 @@ class ProtectionDocument(TypedDict):
     failed_stop: NotRequired[Literal["reset", "twice", "ignored"]]
     needs_operator: NotRequired[bool]
     unfreezable: NotRequired[str]
+
+
+class InstanceDocument(TypedDict):
+    """A primitive on one node.
+
+    `state` is `started`, `promoted`, `unpromoted`, `stopped`, `starting`, `stopping`,
+    `failed`, `blocked` or `unknown`. `columns` is the agent's report, in its order;
+    `note` says why that is missing.
+    """
+
+    resource: str
+    node: str
+    state: str
+    columns: dict[str, str]
+    note: str
 
 
 class UsageDocument(TypedDict):

@@ -201,7 +201,7 @@ def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
 
 
 def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
-    allowed = _allowed_nodes(clone, state)
+    allowed = allowed_nodes(clone, state)
     copies = (
         _named_instances(clone, state)
         if clone.copies
@@ -292,7 +292,7 @@ def _is_present(clone: Clone, member: Member, state: Replicated) -> bool:
     )
 
 
-def _allowed_nodes(clone: Clone, state: Replicated) -> set[NodeName]:
+def allowed_nodes(clone: Clone, state: Replicated) -> set[NodeName]:
     """Return the nodes that should run an instance; lost and offline ones count.
 
     Standby and banned nodes do not count, because that is intentional.

@@ -16,6 +16,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.proxy import ProxySpec
+from clusterd.state.agent_reports import AgentReport, ReportQuery
 from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
 from clusterd.state.readiness import ProbeReply, ProbeRequest, Readiness, ReadinessQuery
@@ -192,7 +193,7 @@ _TEXT = Encoding[str](str.encode, _text)
 _FULL_OR_WITNESS = Callers.FULL | Callers.WITNESS
 
 AGENT_TIMEOUT = 3.0
-"""Seconds allowed for the HAProxy agent to report on its servers or change one."""
+"""Seconds allowed for an agent's report, or for HAProxy's agent to change a server."""
 GRACE = 0.5
 """Seconds that a response may take beyond the time limit of an agent."""
 
@@ -339,6 +340,16 @@ READINESS = PeerCall(
     on_remote=Callers.FULL,
     needs_leader=False,
     timeout=2.0,
+)
+AGENT_REPORTS = PeerCall(
+    prefix=b"agent-reports ",
+    purpose="ask agents for reports",
+    request=_json(ReportQuery),
+    response=_displayed(tuple[AgentReport, ...]),
+    on_full=_FULL_OR_WITNESS,
+    on_remote=_FULL_OR_WITNESS,
+    needs_leader=False,
+    timeout=lambda query: 1.2 * query.seconds,  # It must also fit a short API timeout.
 )
 PROBE_PORTS = PeerCall(
     prefix=b"probe-ports ",

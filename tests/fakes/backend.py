@@ -393,6 +393,7 @@ class FakeBackend:
         if call is calls.PROXY_STATISTICS:
             return await self.proxies.statistics(self.replicated, node, request)
         return {
+            calls.AGENT_REPORTS: lambda *_: self.agent_reports(node, request),
             calls.BALANCERS: self._balancers,
             calls.BUILDS: lambda *_: self.installations.builds(node),
             calls.CAMPAIGN: self._campaign,
@@ -412,6 +413,10 @@ class FakeBackend:
             calls.USAGE: self._usage,
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)
+
+    def agent_reports(self, node: NodeName, query):
+        """Report nothing; a test may replace this."""
+        return ()
 
     def readiness(self, node: NodeName, query: ReadinessQuery) -> Readiness:
         """Find nothing wrong; a test may replace this."""

@@ -2,11 +2,12 @@
 
 from collections.abc import Sequence
 from functools import partial
-from typing import Unpack
+from typing import Unpack, cast
 
 import click
 
 from clusterd.analysis.status_text import leaf_resources
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeOptions, run_change
 from clusterd.cli.click_types import Group
@@ -20,14 +21,18 @@ from clusterd.cli.options import (
     node_option,
     session_options,
 )
-from clusterd.cli.render.inventory import render_resources, render_usage
+from clusterd.cli.render.inventory import render_instances, render_resources
 from clusterd.cli.session import Session
 from clusterd.state.documents import (
     FailureDocument,
+    InstanceDocument,
     ResourceDocument,
     StatusDocument,
     UsageDocument,
 )
+
+_REPORT_TIMEOUT = 6.0
+"""Seconds; enough for the daemon to give the agents their full time."""
 
 
 @click.group(cls=Group)
@@ -67,10 +72,10 @@ def list_resources(session: Session) -> None:
 @click.argument("name", shell_complete=complete_resources)
 @session_options("wide", "table", "json", "yaml", "tsv", "name")
 def show(session: Session, name: str) -> None:
-    """Show the state of a resource and its CPU and memory usage.
+    """Show the state of a resource, and a row for each of its instances.
 
-    For a group or clone, each resource or instance in it is listed. CPU is the total
-    CPU time since the processes started.
+    A row has the columns that the agent reports, such as a database's replication lag,
+    and the instance's memory and total CPU time. `-o wide` always adds its processes.
 
     Examples:
       clusterctl resource show haproxy
@@ -82,20 +87,44 @@ def show(session: Session, name: str) -> None:
             f"{name} is not a resource; try: clusterctl node show {name}"
         )
     usage = _fetch_usage(session, resources)
+    instances = _fetch_instances(session, resources)
     if session.is_data_output:
-        found: list[ResourceDocument] = [{**e, "usage": usage} for e in resources]
+        found: list[ResourceDocument] = [
+            {**each, "usage": usage, "instances": instances} for each in resources
+        ]
         session.print_list(ResourceDocument, found)
         return
     _show(session, selected)
-    if usage:
-        session.print_lines((BLANK_LINE, *render_usage(usage, session.width)))
+    if usage or instances:
+        is_wide = session.output == "wide"
+        lines = render_instances(instances, usage, session.width, is_wide=is_wide)
+        session.print_lines((BLANK_LINE, *lines))
+
+
+def _primitive_names(resources: Sequence[ResourceDocument]) -> set[str]:
+    """Return the primitives in these resources; clone instances by their base name."""
+    return {each["name"].partition(":")[0] for each in leaf_resources(resources)}
+
+
+def _fetch_instances(
+    session: Session, resources: Sequence[ResourceDocument]
+) -> list[InstanceDocument]:
+    """Fetch the instances with their agents' reports; none from an older daemon."""
+    args: dict[str, Json] = {"resources": [*sorted(_primitive_names(resources))]}
+    try:
+        found = session.query("instances", args, _REPORT_TIMEOUT)
+    except ApiError as error:
+        if error.fault.code != "E-VERB":
+            raise
+        return []
+    return cast("dict[str, list[InstanceDocument]]", found)["instances"]
 
 
 def _fetch_usage(
     session: Session, resources: Sequence[ResourceDocument]
 ) -> list[UsageDocument]:
-    """Fetch the usage of these resources; clone instances match by base name."""
-    names = {each["name"].partition(":")[0] for each in leaf_resources(resources)}
+    """Fetch the usage of these resources."""
+    names = _primitive_names(resources)
     nodes = sorted(
         {node for each in leaf_resources(resources) for node in each["nodes"]}
     )

@@ -1,4 +1,4 @@
-"""Render tables of nodes, resources and resource usage."""
+"""Render tables of nodes, resources and instances."""
 
 from collections.abc import Collection, Sequence
 from typing import Literal
@@ -13,6 +13,7 @@ from clusterd.analysis.status_text import (
 from clusterd.cli.durations import format_seconds, format_span
 from clusterd.cli.layout import Cell, Lines, Span, Style, table
 from clusterd.state.documents import (
+    InstanceDocument,
     NodeDocument,
     ResourceDocument,
     StatusDocument,
@@ -26,6 +27,8 @@ REMOTES_NAMED = 3
 
 _STYLES = {
     "started": Style.GOOD,
+    "promoted": Style.GOOD,
+    "unpromoted": Style.GOOD,
     "online": Style.PLAIN,
     "failed": Style.BAD,
     "blocked": Style.BAD,
@@ -209,17 +212,48 @@ def _join(nodes: list[str], remotes: Collection[str]) -> str:
     return f"{' '.join(named)}{' and ' if named else ''}{count} remote members"
 
 
-def render_usage(usage: Sequence[UsageDocument], width: int) -> Lines:
-    """Render CPU time, memory and process IDs per resource and node."""
-    header = ("RESOURCE", "ON", "CPU", "MEMORY", "PIDS")
-    return table(header, map(_usage_row, usage), width)
+def render_instances(
+    instances: Sequence[InstanceDocument],
+    usage: Sequence[UsageDocument],
+    width: int,
+    *,
+    is_wide: bool,
+) -> Lines:
+    """Render each instance with its agent's columns, CPU time, memory and processes.
+
+    Beside an agent's columns, there is room for the process IDs only with `is_wide`.
+    """
+    used = {(e["instance"].partition(":")[0], e["node"]): e for e in usage}
+    listed = {(each["resource"], each["node"]) for each in instances}
+    # An older daemon lists no instances, and a stopped one may have left processes.
+    unlisted: list[InstanceDocument] = [
+        {"resource": name, "node": node, "state": "", "columns": {}, "note": ""}
+        for name, node in used
+        if (name, node) not in listed
+    ]
+    names = list(dict.fromkeys(name for each in instances for name in each["columns"]))
+    has_pids = is_wide or not names
+    rows = (
+        (
+            each["resource"],
+            each["node"],
+            state_span(each["state"]),
+            *(each["columns"].get(name, "") for name in names),
+            *_usage_cells(used.get((each["resource"], each["node"])), has_pids=has_pids),
+            each["note"],
+        )
+        for each in (*instances, *unlisted)
+    )
+    titles = (name.upper() for name in names)
+    header = ("RESOURCE", "ON", "STATE", *titles, "CPU", "MEMORY", "PIDS", "NOTE")
+    return table(header, rows, width)
 
 
-def _usage_row(usage: UsageDocument) -> tuple[Cell, ...]:
+def _usage_cells(usage: UsageDocument | None, *, has_pids: bool) -> tuple[Cell, ...]:
+    if usage is None:
+        return ("", "", "")
     return (
-        usage["instance"],
-        usage["node"],
         format_seconds(usage["cpu"]),
         f"{usage['memory'] / 2**20:.0f} MiB",
-        " ".join(map(str, usage["pids"])),
+        " ".join(map(str, usage["pids"])) if has_pids else "",
     )

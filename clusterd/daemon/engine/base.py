@@ -12,6 +12,7 @@ from typing import Generic, TypeAlias, TypeVar, assert_never, cast
 from clusterd import __version__
 from clusterd.agents.invocation import agent_input
 from clusterd.daemon.engine.agent_calls import AgentCalls
+from clusterd.daemon.engine.agent_metadata import MetadataCache
 from clusterd.daemon.engine.effect_dispatch import LocalEffect
 from clusterd.daemon.engine.file_writer import ContentSource, FileWriter, stored_content
 from clusterd.daemon.engine.finding_reporter import FindingReporter
@@ -125,6 +126,7 @@ class BaseEngine(ABC, Generic[M_co]):
             self._guard, self._runner, self._reload_obstacle, log
         )
         self._agent_calls = AgentCalls(instance, self._runner.perform)
+        self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
         self.findings = FindingReporter(identity.name, self.state, self.propose, log)
         self.calls = PeerDispatcher(self, log)
@@ -303,14 +305,19 @@ class BaseEngine(ABC, Generic[M_co]):
             for each in await self._runner.measure()
         )
 
-    async def call_agent(self, operation: Operation) -> AgentExited:
-        """Run an agent action locally, without recording it in the log."""
+    async def call_agent(
+        self, operation: Operation, owner: InstanceName | None = None
+    ) -> AgentExited:
+        """Run an agent action locally, without recording it in the log.
+
+        The runner attributes its processes to `owner`, by default to the resource.
+        """
         invocation = agent_input(operation, self.identity.name)
         request = RunAgent(
             run="",
             agent=operation.agent,
             action=operation.operation,
-            instance=operation.instance,
+            instance=owner or operation.instance,
             environment=invocation.environment,
             stdin=invocation.stdin,
             timeout=operation.timeout,

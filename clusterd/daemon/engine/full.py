@@ -9,7 +9,6 @@ from contextlib import suppress
 from dataclasses import replace
 
 from clusterd.daemon.engine import removal_record
-from clusterd.daemon.engine.agent_metadata import MetadataCache
 from clusterd.daemon.engine.base import BaseEngine, guard_arguments
 from clusterd.daemon.engine.codec import WireCodec
 from clusterd.daemon.engine.effect_dispatch import Adapters, EffectDispatcher
@@ -121,7 +120,6 @@ class Engine(BaseEngine[NodeMachine]):
             store, self._on_saved, self._on_disk_error, paths.reserve(), log
         )
         self.planner = PlannerClient(paths.transitions, log)
-        self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
             identity.name,
             self.calls,

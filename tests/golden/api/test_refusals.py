@@ -40,6 +40,7 @@ VALID = {
     "constraint-set": {"name": "c"},
     "file-set": {**FILE, "content": "Yw=="},
     "hand-over": {"node": "n2"},
+    "instances": {"resources": ["vip"]},
     "lbaas-create": {"kind": "loadbalancer", "body": {}},
     "lbaas-failover": {"id": "$loadbalancer"},
     "lbaas-list": {"kind": "pool"},

@@ -21,6 +21,7 @@ ROLES = {
     Role.READ: """
         agents attributes balancers builds config-diff config-log config-validate events
         files file-show
+        instances
         fencing health history lb-list lb-show links members membership metrics names
         plan status timing upgrade usage version wait whoami
         login login-code logout relations replication

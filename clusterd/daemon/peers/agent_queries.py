@@ -1,0 +1,111 @@
+"""Run the agent actions that change nothing, for `resource show`.
+
+They bypass the executor, so they wait for no operation, delay none, and are not
+recorded. The runner knows them under a name of their own, so that no stop takes their
+processes for leftovers of the resource.
+"""
+
+import asyncio
+from dataclasses import replace
+
+from clusterd.agents.ocf import exit_reason
+from clusterd.daemon.engine.base import AnyEngine
+from clusterd.executor.inputs import AgentExited
+from clusterd.model.agent import REPORT, AgentName
+from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.secrets import SecretMasker, secret_values
+from clusterd.model.status import Operation
+from clusterd.state.agent_reports import (
+    RESOURCES_MAX,
+    AgentReport,
+    ReportQuery,
+    parse_columns,
+    short_note,
+)
+from clusterd.state.resource_state import Presence, presence
+from clusterd.wire.peer_calls import AGENT_TIMEOUT
+
+_CALLS_MAX = 4
+"""Concurrent calls of each action on this node."""
+_OUTPUT_MAX = 8192
+"""Characters. The runner keeps only the end of a long output, and so could cut a secret
+in two, which would then not be masked."""
+_LATE = "the agent's report timed out"
+
+
+class AgentReporter:
+    """Serves `AGENT_REPORTS`.
+
+    The sender only names resources. Their agents and parameters are those with which
+    they were started on this node.
+    """
+
+    def __init__(self, engine: AnyEngine) -> None:
+        self._engine = engine
+        self._slots = asyncio.Semaphore(_CALLS_MAX)
+        self._running: dict[ResourceName, asyncio.Task[AgentReport]] = {}
+
+    async def serve(self, _: NodeName, query: ReportQuery) -> tuple[AgentReport, ...]:
+        """Return the reports of those resources that are active here."""
+        names = (e for e in query.resources[:RESOURCES_MAX] if self._started(e))
+        tasks = {each: self._task(each) for each in names}
+        if tasks:
+            await asyncio.wait(tasks.values(), timeout=query.seconds)
+        return tuple(
+            task.result() if task.done() else AgentReport(resource=name, note=_LATE)
+            for name, task in tasks.items()
+        )
+
+    def _started(self, name: ResourceName) -> Operation | None:
+        """Return the start of a resource that is active here, and not being stopped."""
+        member = self._engine.local_member()
+        history = member and self._engine.state().status.of(member.name, name)
+        if member and history and presence(history, member) is Presence.ACTIVE:
+            return history.started
+        return None
+
+    def _task(self, name: ResourceName) -> asyncio.Task[AgentReport]:
+        """Join the call in progress, so that a hung service holds only one agent."""
+        if name not in self._running:
+            task = self._running[name] = asyncio.create_task(self._report(name))
+            task.add_done_callback(lambda _: self._running.pop(name))
+        return self._running[name]
+
+    async def _report(self, name: ResourceName) -> AgentReport:
+        async with self._slots:
+            call = await self._report_call(name)
+            if call is None:
+                return AgentReport(resource=name)
+            exited = await self._engine.call_agent(call, InstanceName(f"@{REPORT}"))
+        if exited.timed_out:
+            return AgentReport(resource=name, note=_LATE)
+        if exited.status != 0:
+            note = f"the agent's report failed: {_reason(call, exited)}"
+            return AgentReport(resource=name, note=short_note(note))
+        if len(exited.stdout) > _OUTPUT_MAX:
+            return AgentReport(resource=name, note="the agent's report is too long")
+        columns = parse_columns(_masked(call, exited.stdout))
+        return AgentReport(resource=name, columns=columns)
+
+    async def _report_call(self, name: ResourceName) -> Operation | None:
+        """Return the operation to run; None if the agent offers no report."""
+        if (started := self._started(name)) is None:
+            return None
+        found = await self._engine.agents.read_usable([AgentName.parse(started.agent)])
+        if not (found and found[0].has_report):
+            return None
+        advised = next(e.timeout for e in found[0].operations if e.name == REPORT)
+        timeout = min(advised or AGENT_TIMEOUT, AGENT_TIMEOUT)
+        return replace(started, operation=REPORT, timeout=timeout, interval=0.0)
+
+
+def _masked(call: Operation, text: str) -> str:
+    """Mask the secrets in the parameters; the runner has masked `secret:NAME`."""
+    return SecretMasker(secret_values(call.params, call.private)).mask(text)
+
+
+def _reason(call: Operation, exited: AgentExited) -> str:
+    reason = exit_reason(_masked(call, exited.stderr)) or exited.error
+    if exited.signal is not None:
+        return reason or f"signal {exited.signal}"
+    return reason or f"exit code {exited.status}"

@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from clusterd.api.agent_validation import validate_changes
 from clusterd.api.config_checks import managed_addresses
 from clusterd.api.context import RequestContext
 from clusterd.config.diagnostic import Code, Severity
@@ -36,7 +37,7 @@ from clusterd.state.readiness import (
 from clusterd.state.replicated import Replicated
 from clusterd.views.health import Finding, check_documents
 from clusterd.views.readiness import MANAGER_HINT, port_hint, port_text, program_text
-from clusterd.views.relations import prerequisites
+from clusterd.views.relations import starts_first
 from clusterd.wire.peer_calls import READINESS
 
 REMOTES_MAX = 32
@@ -58,6 +59,7 @@ class _Problem:
     text: str
     cause: str
     hint: str
+    resource: str = ""
 
     def describe(self, nodes: Collection[NodeName]) -> str:
         text = f"{self.text} on {abbreviate(nodes)}"
@@ -127,7 +129,7 @@ class _Survey:
         for (program, users), cause in zip(programs, report.problems, strict=False):
             for resource, parameter in users if cause else ():
                 text = program_text(resource, parameter, program)
-                yield _Problem("programs", text, cause, _PROGRAM_HINT)
+                yield _Problem("programs", text, cause, _PROGRAM_HINT, resource)
         for each in report.managers:
             yield _Problem("managers", each, "", MANAGER_HINT)
         ports = listener_ports(self._state.configuration)
@@ -150,9 +152,20 @@ async def warn_unready_nodes(
     online = [each for each in state.hosts if each.state is MemberState.ONLINE]
     nodes = [each.name for each in online if not each.is_remote]
     nodes += [each.name for each in online if each.is_remote][:REMOTES_MAX]
-    survey = _Survey(replace(state, configuration=new))
-    await survey.ask(context, nodes, state.configuration)
-    for problem, affected in survey.problems().items():
+    changed = replace(state, configuration=new)
+    survey = _Survey(changed)
+    _, objections = await asyncio.gather(
+        survey.ask(context, nodes, state.configuration),
+        validate_changes(context, changed, state.configuration, nodes),
+    )
+    problems = survey.problems()
+    explained = {(e.resource, node) for e, found in problems.items() for node in found}
+    for (resource, node), reason in sorted(objections.items()):
+        if (resource, node) not in explained:
+            message = f"resource `{resource}` cannot start"
+            objection = _Problem("programs", message, reason, _PROGRAM_HINT, resource)
+            problems.setdefault(objection, []).append(node)
+    for problem, affected in problems.items():
         message = problem.describe(affected)
         loaded = add_diagnostics(
             loaded, text, file, Code.UNREADY, [message], problem.hint, Severity.WARNING
@@ -205,8 +218,7 @@ def _needs(
     configuration, found = state.configuration, None
     has_rules = any(each.rules for each in ancestry(configuration, primitive))
     # A resource that starts earlier may create the interface.
-    is_first = primitive is next(iter(primitives_of(top)))
-    is_first &= not prerequisites(configuration).get(top.name)
+    is_first = starts_first(configuration, top, primitive)
     for node in nodes:
         if found is None or has_rules:
             needs = programs_of(configuration, primitive, node_facts(state, node))

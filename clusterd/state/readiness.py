@@ -6,7 +6,7 @@ See docs/explanation/readiness.md.
 import re
 import shlex
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from ipaddress import ip_address
 
@@ -25,6 +25,8 @@ CLOSED_PORTS_LABEL = "ports-closed-to-peers"
 """The node label that lists the ports which are not tested there, or says `all`."""
 ENDPOINTS_MAX = 64
 """Endpoints in one test."""
+VALIDATIONS_MAX = 16
+"""Resources that one node validates for a configuration."""
 NOT_INSTALLED = "it is not installed"
 
 _COMMANDS = {
@@ -105,6 +107,28 @@ class Readiness:
     """Of the listeners and the cluster ports."""
     untested: tuple[Endpoint, ...] = ()
     firewall: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Validation:
+    """A `validate-all` of the shipped agent of type `agent`.
+
+    With `checks_node` it runs at check level 10, and otherwise at level 0.
+    """
+
+    resource: ResourceName
+    agent: str
+    params: Mapping[str, str] = field(repr=False)
+    private: tuple[str, ...]
+    checks_node: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ValidationQuery:
+    """Run these validations within `seconds`."""
+
+    validations: tuple[Validation, ...]
+    seconds: float
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -17,7 +17,7 @@ from clusterd.model.constraint import (
 )
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import ResourceName
-from clusterd.model.resource import Role
+from clusterd.model.resource import Primitive, Resource, Role, primitives_of
 from clusterd.model.score import INFINITY
 from clusterd.state.documents import RelationDocument, RelationKind
 
@@ -152,3 +152,11 @@ def _order(first: str, then: str, kind: OrderKind, actions: tuple[str, str]) -> 
 def _colocation(pair: Colocation) -> _Link:
     kind: RelationKind = "colocation" if pair.score >= 0 else "anti-colocation"
     return _Link(pair.with_resource, pair.resource, kind, abs(pair.score) >= INFINITY)
+
+
+def starts_first(
+    configuration: Configuration, top: Resource, primitive: Primitive
+) -> bool:
+    """Tell whether a primitive of `top` starts after no other resource."""
+    is_first = primitive is next(iter(primitives_of(top)))
+    return is_first and not prerequisites(configuration).get(top.name)

@@ -19,7 +19,7 @@ from clusterd.model.proxy import ProxySpec
 from clusterd.state.agent_reports import AgentReport, ReportQuery
 from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
-from clusterd.state.readiness import ProbeReply, ProbeRequest, Readiness, ReadinessQuery
+from clusterd.state.readiness import ProbeReply, ProbeRequest, Readiness, ReadinessQuery, ValidationQuery
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals
 from clusterd.wire.codec import Codec
@@ -341,6 +341,17 @@ READINESS = PeerCall(
     needs_leader=False,
     timeout=2.0,
 )
+VALIDATE = PeerCall(
+    prefix=b"validate ",
+    purpose="validate resources",
+    request=_json(ValidationQuery),
+    response=_displayed(tuple[str, ...]),
+    on_full=Callers.FULL,  # It runs a program with parameters that the sender chose.
+    on_remote=Callers.FULL,
+    needs_leader=True,
+    timeout=lambda query: 1.2 * query.seconds,
+)
+"""The result has each agent's objection; it is empty if there was none in time."""
 AGENT_REPORTS = PeerCall(
     prefix=b"agent-reports ",
     purpose="ask agents for reports",

@@ -411,12 +411,17 @@ class FakeBackend:
                 name="", value=self.staged.get(e)
             ),
             calls.USAGE: self._usage,
+            calls.VALIDATE: lambda *_: self.validate(node, request),
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)
 
     def agent_reports(self, node: NodeName, query):
         """Report nothing; a test may replace this."""
         return ()
+
+    def validate(self, node: NodeName, query):
+        """Find no objection; a test may replace this."""
+        return ("",) * len(query.validations)
 
     def readiness(self, node: NodeName, query: ReadinessQuery) -> Readiness:
         """Find nothing wrong; a test may replace this."""

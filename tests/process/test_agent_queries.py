@@ -110,6 +110,27 @@ def test_failing_or_hanging_report_is_a_note_and_no_failure(nodes):
     assert all(marker(each).exists() for each in nodes)
 
 
+def test_apply_warns_of_the_node_on_which_a_shipped_agent_cannot_start(nodes):
+    voter, _ = nodes
+    text = """
+resources:
+  app:
+    agent: clusterd:Process
+    params: {command: sleep 9}
+    rules: [{when: {attribute: "#uname", value: r1}, params: {workdir: /no/such}}]
+constraints:
+  location: [{resource: app, when: {attribute: role, value: compute}, score: 0}]
+"""
+    expected = ["resource `app` cannot start on r1: directory `/no/such` not found"]
+
+    def warnings():
+        found = request(voter, "config-apply", {"text": text, "dry_run": True})
+        assert found["ok"]
+        return [e["message"] for e in found["diagnostics"] if e["code"] == "C181"]
+
+    voter.wait("the warning", lambda: warnings() == expected)
+
+
 def test_frozen_node_gets_a_note_while_the_other_reports(nodes):
     voter, remote = nodes
     with remote.frozen():

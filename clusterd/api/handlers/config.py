@@ -152,8 +152,8 @@ async def validate_config(
     """Validate a configuration against the agents installed on this node.
 
     For role `admin`, new and changed load balancers are also checked with HAProxy on
-    the nodes that would run them, and each node tests its programs and ports, as in
-    `config-diff` and `config-apply`.
+    the nodes that would run them, and each node tests its programs and ports and runs
+    `validate-all` of the shipped agents, as in `config-diff` and `config-apply`.
     """
     loaded = await _load_request(context, text, file, adopt)
     return {"ok": loaded.configuration is not None, "diagnostics": _diagnostics(loaded)}

@@ -1,4 +1,4 @@
-"""Run the agent actions that change nothing, for `resource show`.
+"""Run the agent actions that change nothing, for `resource show` and `config apply`.
 
 They bypass the executor, so they wait for no operation, delay none, and are not
 recorded. The runner knows them under a name of their own, so that no stop takes their
@@ -6,9 +6,10 @@ processes for leftovers of the resource.
 """
 
 import asyncio
+from contextlib import suppress
 from dataclasses import replace
 
-from clusterd.agents.ocf import exit_reason
+from clusterd.agents.ocf import CHECK_LEVEL, exit_reason
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import REPORT, AgentName
@@ -22,14 +23,16 @@ from clusterd.state.agent_reports import (
     parse_columns,
     short_note,
 )
+from clusterd.state.readiness import VALIDATIONS_MAX, Validation, ValidationQuery
 from clusterd.state.resource_state import Presence, presence
 from clusterd.wire.peer_calls import AGENT_TIMEOUT
 
 _CALLS_MAX = 4
-"""Concurrent calls of each action on this node."""
+"""Concurrent reports on this node, and concurrent validations of one request."""
 _OUTPUT_MAX = 8192
 """Characters. The runner keeps only the end of a long output, and so could cut a secret
 in two, which would then not be masked."""
+_VALIDATE_TIMEOUT = 20.0
 _LATE = "the agent's report timed out"
 
 
@@ -97,6 +100,40 @@ class AgentReporter:
         advised = next(e.timeout for e in found[0].operations if e.name == REPORT)
         timeout = min(advised or AGENT_TIMEOUT, AGENT_TIMEOUT)
         return replace(started, operation=REPORT, timeout=timeout, interval=0.0)
+
+
+async def validate_resources(
+    engine: AnyEngine, query: ValidationQuery
+) -> tuple[str, ...]:
+    """Return each agent's objection; empty if it has none, or was not done in time."""
+    validations = query.validations[:VALIDATIONS_MAX]
+    reasons, slots = [""] * len(validations), asyncio.Semaphore(_CALLS_MAX)
+
+    async def validate(position: int, validation: Validation) -> None:
+        call = Operation(
+            operation_id="",
+            node=engine.identity.name,
+            session=0,
+            instance=InstanceName(validation.resource),
+            operation="validate-all",
+            # The limit below ends it first, so that no agent blames its own timeout.
+            timeout=_VALIDATE_TIMEOUT,
+            agent=str(AgentName("ocf", "clusterd", validation.agent)),
+            params={
+                **validation.params,
+                CHECK_LEVEL: "10" if validation.checks_node else "0",
+            },
+            private=validation.private,
+        )
+        async with slots:
+            exited = await engine.call_agent(call, InstanceName("@validate"))
+        if exited.status:
+            reasons[position] = _reason(call, exited)
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(query.seconds):
+            await asyncio.gather(*(validate(*each) for each in enumerate(validations)))
+    return tuple(reasons)
 
 
 def _masked(call: Operation, text: str) -> str:

@@ -13,7 +13,7 @@ from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers import builds, health
-from clusterd.daemon.peers.agent_queries import AgentReporter
+from clusterd.daemon.peers.agent_queries import AgentReporter, validate_resources
 from clusterd.daemon.peers.dispatch import Handlers
 from clusterd.daemon.peers.proxy_calls import ProxyCalls, call_balancers
 from clusterd.host.interpreter import module_command
@@ -41,6 +41,7 @@ def add_handlers(
         return
     add(calls.USAGE, lambda *_: engine.usage())
     add(calls.AGENT_REPORTS, AgentReporter(engine).serve)
+    add(calls.VALIDATE, lambda _, query: validate_resources(engine, query))
     add(calls.FACTS, lambda *_: asyncio.to_thread(_machine_facts))
     add(calls.FILE_REPORT, lambda _, query: _report_files(engine, query))
     add(calls.BALANCERS, lambda _, query: call_balancers(engine, query))

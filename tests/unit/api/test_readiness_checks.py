@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.model.user import Role
-from clusterd.state.readiness import ProgramKind, Readiness
+from clusterd.state.readiness import VALIDATIONS_MAX, ProgramKind, Readiness
 from clusterd.wire.peer_calls import READINESS
 from tests.fakes.backend import FakeBackend
 from tests.unit.api.test_proxy_checks import as_role, ask
@@ -92,3 +92,85 @@ groups: {site: {members: [app, late]}}
     assert ask(served, "config-validate", text=text)["ok"]
     assert asked["n1"] == {"eth9", "shop", "sh", "/opt/a"}
     assert asked["n2"] == {"eth9", "shop", "/opt/b"}
+
+
+def record_validations(served, reason=lambda _: ""):
+    asked = {}
+
+    def respond(node, query):
+        asked[node] = {each.resource: each for each in query.validations}
+        return tuple(reason(node) for _ in query.validations)
+
+    served.backend.validate = respond
+    return asked
+
+
+def test_objections_of_agents_are_warnings_grouped_by_reason(served):
+    text = "resources: {vip: {agent: clusterd:VIP, params: {ip: 192.0.2.9}}}"
+    record_validations(served, lambda node: "no route" if node == "n1" else "no link")
+
+    response = ask(served, "config-apply", text=text, dry_run=True)
+
+    assert response["ok"]
+    assert messages(response) == [
+        "resource `vip` cannot start on n1: no route",
+        "resource `vip` cannot start on n2, n3: no link",
+    ]
+
+
+def test_missing_program_is_not_reported_again_as_an_objection(served):
+    asked = record_validations(served, lambda _: "executable not found")
+
+    (message,) = messages(ask(served, "config-validate", text=TEXT))
+
+    assert "/opt/app does not exist" in message
+    assert set(asked) == {"n1", "n2"}
+
+
+def test_only_an_admins_changed_resources_are_validated(served):
+    text = "resources:\n  a: {agent: clusterd:VIP, params: {ip: 192.0.2.1}}\n"
+    text += "  b: {agent: clusterd:VIP, params: {ip: 192.0.2.2}}\n"
+    assert ask(served, "config-apply", text=text)["ok"]
+    text = text.replace("192.0.2.2", "192.0.2.3")
+    asked = record_validations(served)
+
+    assert ask(served, "config-validate", text=text)["ok"]
+    assert {node: [*each] for node, each in asked.items()} == dict.fromkeys(
+        ("n1", "n2", "n3"), ["b"]
+    )
+
+    asked.clear()
+    assert ask(as_role(served, Role.READ), "config-validate", text=text)["ok"]
+    assert not asked
+
+
+def test_many_addresses_do_not_crowd_out_another_agent(served):
+    text = "resources:\n" + "".join(
+        f"  a{n}: {{agent: clusterd:VIP, params: {{ip: 192.0.2.{n}}}}}\n"
+        for n in range(1, 50)
+    )
+    text += "  z: {agent: clusterd:Process, params: {command: sleep 9}}\n"
+    text += "groups: {site: {members: [a1, a2]}}"
+    asked = record_validations(served)
+
+    assert ask(served, "config-validate", text=text)["ok"]
+
+    assert len(asked["n1"]) == VALIDATIONS_MAX
+    assert asked["n1"]["z"].checks_node
+
+
+def test_node_is_not_checked_for_what_an_earlier_resource_may_provide(served):
+    text = """
+resources:
+  vip: {agent: clusterd:VIP, params: {ip: 192.0.2.9}}
+  app: {agent: clusterd:Process, params: {command: sleep 9}}
+groups: {site: {members: [vip, app]}}
+"""
+    asked = record_validations(served)
+
+    assert ask(served, "config-validate", text=text)["ok"]
+
+    assert {k: v.checks_node for k, v in asked["n1"].items()} == {
+        "vip": True,
+        "app": False,
+    }

@@ -46,6 +46,7 @@ MATRIX = {
     b"reload ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ++f+f ++f+f",
     b"file-report:": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++f+f ++f+f",
     b"readiness ": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++f+f ++f+f",
+    b"validate ": "++wr+ ++wr+ qqwrq ++wr+ ++wr+ qqwrq ++f+f ++f+f",
     b"probe-ports ": "++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ++wr+ ..... .....",
     b"file-content:": "...+. ...+. ...+. ...+. ...+. ...+. ..... .....",
     b"balancer ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
@@ -69,6 +70,7 @@ MATRIX = {
     b"from the future": "...r. ...r. ...r. ...r. ...r. ...r. ..... .....",
 }
 BEFORE_FORMAT_2 = {
+    b"validate ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ++f+f ++f+f",
     b"reload ": "+++r+ +++r+ qqqrq +++r+ +++r+ qqqrq ++f+f ++f+f",
     b"file-report:": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",
     b"readiness ": "+++r+ +++r+ +++r+ +++r+ +++r+ +++r+ ++f+f ++f+f",

@@ -1,0 +1,116 @@
+"""Have the nodes run `validate-all` for new and changed resources, before an apply.
+
+Only the shipped agents are called: their `validate-all` is known to change nothing.
+"""
+
+import asyncio
+from collections.abc import Collection, Iterator
+from itertools import zip_longest
+
+from clusterd.api.context import RequestContext
+from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import possible_params
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Primitive, Resource, primitives_of
+from clusterd.model.secrets import secret_references
+from clusterd.state.bans import Bans, node_facts
+from clusterd.state.hosts import hosts_of
+from clusterd.state.readiness import (
+    VALIDATIONS_MAX,
+    Validation,
+    ValidationQuery,
+    mount_points,
+)
+from clusterd.state.replicated import Replicated
+from clusterd.views.relations import starts_first
+from clusterd.wire.peer_calls import VALIDATE
+
+_SECONDS_MAX = 2.0
+_TIME_SHARE = 0.3
+"""The part of the request's remaining time that the agents may take."""
+
+
+async def validate_changes(
+    context: RequestContext,
+    state: Replicated,
+    old: Configuration,
+    nodes: Collection[NodeName],
+) -> dict[tuple[ResourceName, NodeName], str]:
+    """Return why a resource that differs from `old` cannot start on one of `nodes`.
+
+    `state` has the new configuration. A check that does not finish in time is left out.
+    """
+    selected: dict[NodeName, list[Validation]] = {node: [] for node in nodes}
+    for top, primitive in _changed(state.configuration, old):
+        if all(len(each) == VALIDATIONS_MAX for each in selected.values()):
+            break
+        bans = Bans(top, state)
+        for node in (each.name for each in hosts_of(state, top.name)):
+            has_room = node in selected and len(selected[node]) < VALIDATIONS_MAX
+            if has_room and not bans.covers(node):
+                selected[node] += _validation(state, top, primitive, node)
+        await asyncio.sleep(0)  # Let heartbeats through.
+    left = context.deadline - asyncio.get_running_loop().time()
+    seconds = max(0.0, min(_SECONDS_MAX, _TIME_SHARE * left))
+    queries = {
+        node: ValidationQuery(validations=tuple(validations), seconds=seconds)
+        for node, validations in selected.items()
+        if validations
+    }
+    if not queries:
+        return {}
+    found = await context.backend.gather(VALIDATE, queries)
+    return {
+        (each.resource, node): reason
+        for node, reasons in found.results.items()
+        for each, reason in zip(selected[node], reasons, strict=False)
+        if reason
+    }
+
+
+def _changed(
+    new: Configuration, old: Configuration
+) -> Iterator[tuple[Resource, Primitive]]:
+    """Yield the shipped agents' primitives that are new or have other parameters.
+
+    The agents take turns, so that many addresses do not crowd out one database.
+    """
+    known = {each.name: each for each in old.primitives()}
+    proxies = {each.proxy for each in new.load_balancers}  # See `proxy_checks`.
+    by_agent: dict[str, list[tuple[Resource, Primitive]]] = {}
+    for top in new.resources:
+        for each in primitives_of(top):
+            if each.agent.provider != "clusterd" or each.name in proxies:
+                continue
+            before = known.get(each.name)
+            if (
+                before is None
+                or before.agent != each.agent
+                or [*possible_params(old, before)] != [*possible_params(new, each)]
+            ):
+                by_agent.setdefault(each.agent.type, []).append((top, each))
+    for turn in zip_longest(*by_agent.values()):
+        yield from filter(None, turn)
+
+
+def _validation(
+    state: Replicated, top: Resource, primitive: Primitive, node: NodeName
+) -> Iterator[Validation]:
+    """Yield the check of a primitive on a node, if its parameters there are known."""
+    configuration = state.configuration
+    params, *others = possible_params(configuration, primitive, node_facts(state, node))
+    # A remote member gets a secret only once the configuration uses it.
+    if others or (state.is_remote(node) and any(secret_references(params))):
+        return
+    mounts = (each.rstrip("/") for each in mount_points(configuration))
+    is_on_mount = primitive.agent.type != "Filesystem" and any(
+        each in value for each in mounts for value in params.values()
+    )
+    yield Validation(
+        resource=primitive.name,
+        agent=primitive.agent.type,
+        params=params,
+        private=primitive.private,
+        # Another resource may first have to provide a file or an interface.
+        checks_node=starts_first(configuration, top, primitive) and not is_on_mount,
+    )

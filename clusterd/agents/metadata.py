@@ -9,7 +9,13 @@ from dataclasses import replace
 
 from lxml import etree
 
-from clusterd.model.agent import (REPORT, AgentMetadata, AgentName, OperationAdvice, Parameter)
+from clusterd.model.agent import (
+    REPORT,
+    AgentMetadata,
+    AgentName,
+    OperationAdvice,
+    Parameter,
+)
 
 SIZE_MAX = 1 << 20
 """Bytes. The longest metadata of 154 known agents has 60 000."""
@@ -19,7 +25,7 @@ ELEMENTS_MAX = 20_000
 RELEASE_TAG = "clusterd-release"
 """The `tag` of the `<special>` element, OCF's place for vendor extensions."""
 REPORT_TAG = "clusterd-report"
-"""OCF does not reserve the action name `report`, so an agent must also have this tag."""
+"""OCF does not reserve the action name `report`, so an agent also needs this tag."""
 
 _PRIVATE = frozenset({"password", "passwd", "user"})
 """Treated as secret if the agent marks no parameter private. Source: Pacemaker."""

@@ -19,7 +19,13 @@ from clusterd.model.proxy import ProxySpec
 from clusterd.state.agent_reports import AgentReport, ReportQuery
 from clusterd.state.file_reports import FileQuery, NodeFiles
 from clusterd.state.haproxy_reports import Balancer, ProxyCheck, ProxyStatistics
-from clusterd.state.readiness import ProbeReply, ProbeRequest, Readiness, ReadinessQuery, ValidationQuery
+from clusterd.state.readiness import (
+    ProbeReply,
+    ProbeRequest,
+    Readiness,
+    ReadinessQuery,
+    ValidationQuery,
+)
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals
 from clusterd.wire.codec import Codec

@@ -80,11 +80,15 @@ def test_columns_keep_the_agents_order_and_are_masked_and_printable(nodes):
     header = ["RESOURCE", "ON", "STATE", "ROLE", "LAG", "LOGIN"]
     voter.wait(
         "the table",
-        lambda: header
-        in [
-            line.split()[:6]
-            for line in voter.must("resource", "show", "workers").stdout.splitlines()
-        ],
+        lambda: (
+            header
+            in [
+                line.split()[:6]
+                for line in voter.must(
+                    "resource", "show", "workers"
+                ).stdout.splitlines()
+            ]
+        ),
     )
     assert settled_rows(remote)["r1"] == found["r1"]
 

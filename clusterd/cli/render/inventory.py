@@ -239,7 +239,9 @@ def render_instances(
             each["node"],
             state_span(each["state"]),
             *(each["columns"].get(name, "") for name in names),
-            *_usage_cells(used.get((each["resource"], each["node"])), has_pids=has_pids),
+            *_usage_cells(
+                used.get((each["resource"], each["node"])), has_pids=has_pids
+            ),
             each["note"],
         )
         for each in (*instances, *unlisted)

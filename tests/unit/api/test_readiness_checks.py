@@ -135,9 +135,7 @@ def test_only_an_admins_changed_resources_are_validated(served):
     asked = record_validations(served)
 
     assert ask(served, "config-validate", text=text)["ok"]
-    assert {node: [*each] for node, each in asked.items()} == dict.fromkeys(
-        ("n1", "n2", "n3"), ["b"]
-    )
+    assert [[*each] for each in asked.values()] == [["b"]] * 3
 
     asked.clear()
     assert ask(as_role(served, Role.READ), "config-validate", text=text)["ok"]

@@ -88,6 +88,7 @@ class AgentName:
 
 SCRIPT = AgentName("ocf", "clusterd", "Script")
 POSTGRESQL = AgentName("ocf", "clusterd", "PostgreSQL")
+REDIS = AgentName("ocf", "clusterd", "Redis")
 ALERT = AgentName("ocf", "clusterd", "Alert")
 LINUX_HA_BRIDGE = AgentName("fence", "", "fence_legacy")
 """Pacemaker's fence agent that runs the Linux-HA plugin named by `plugin`."""

@@ -64,6 +64,7 @@ class CommitCopies:
     tolerated: int
     is_recorded: bool = False
     """The agent has recorded this, and a demoted primary may run no server."""
+    replica_kind: str = "replica"
 
     def refusal(self, node: NodeName, running: set[NodeName]) -> DataRefusal | None:
         """Say why `node` may not be promoted beside the `running` instances."""
@@ -72,7 +73,7 @@ class CommitCopies:
         compared = (*self.followers, *([] if self.is_recorded else [self.primary]))
         present = running.intersection(compared)
         if node not in present:
-            kind = "synchronous replica" if self.is_recorded else "replica"
+            kind = self.replica_kind
             return DataRefusal(reason=f"not known to run as a {kind} of {self.primary}")
         missing = tuple(each for each in self.servers if each not in present)
         if self.primary in present or len(missing) <= self.tolerated:
@@ -118,6 +119,7 @@ def commit_copies(
             followers=record.synchronous,
             tolerated=record.copies,
             is_recorded=True,
+            replica_kind=record.replica_kind,
         )
     if not clone.synchronous_replicas:
         return None

@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from clusterd.model.agent import REDIS
 from clusterd.model.names import NodeName, ResourceName
 
 
@@ -26,3 +27,11 @@ class ReplicationRecord:
     """Commits wait while fewer replicas than this are connected."""
     data: str = ""
     """Whatever else the agent must not forget."""
+
+    @property
+    def replica_kind(self) -> str:
+        """What messages call a member of `synchronous`.
+
+        The agent `Redis` lists its asynchronous replicas there while they keep up.
+        """
+        return "current replica" if self.agent == str(REDIS) else "synchronous replica"

@@ -40,6 +40,7 @@ _EXECUTABLES = {
     "Container": ("engine", "podman"),
     "Galera": ("binary", "mariadbd"),
     "HAProxy": ("binary", "haproxy"),
+    "Redis": ("binary", "redis-server"),
 }
 """The built-in agents' parameters that name a program, with their defaults."""
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")

@@ -42,7 +42,7 @@ def report_replication(
     if old is not None and old.synchronous == new.synchronous:
         return accept(changed)
     names = ", ".join(new.synchronous) or "none"
-    text = f"synchronous replicas of {new.clone} on {new.primary}: {names}"
+    text = f"{new.replica_kind}s of {new.clone} on {new.primary}: {names}"
     event = entry(
         "replication", text, command.wall, node=new.primary, resource=new.clone
     )

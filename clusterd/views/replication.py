@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 
-from clusterd.model.agent import POSTGRESQL
+from clusterd.model.agent import POSTGRESQL, REDIS
 from clusterd.model.booleans import BOOLEANS
 from clusterd.model.constraint import Colocation, Order
 from clusterd.model.exclusive import release_of
@@ -18,9 +18,11 @@ from clusterd.state.replication import replicated_primitive
 
 
 def replication_errors(state: Replicated) -> Iterator[tuple[str, str]]:
-    """Yield why the agent `PostgreSQL` cannot run as configured, with a hint."""
+    """Yield why `PostgreSQL` or `Redis` cannot run as configured, with a hint."""
     configuration = state.configuration
-    for each in (e for e in configuration.primitives() if e.agent == POSTGRESQL):
+    for each in (
+        e for e in configuration.primitives() if e.agent in (POSTGRESQL, REDIS)
+    ):
         clone, name = configuration.top_of(each.name), f"`{each.name}`"
         if state.cluster and state.format < REPLICATION_RECORD_FORMAT:
             text = f"{name}: its agent cannot be used before the upgrade is finalized"

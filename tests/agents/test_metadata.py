@@ -36,7 +36,7 @@ def test_list_of_shipped_agents_is_complete() -> None:
     assert [
         *("Alert", "ApiService", "Check", "Container", "Dummy", "Filesystem"),
         *("Galera", "HAProxy", "NovaRecovery", "Ping", "PostgreSQL", "Process"),
-        *("RabbitMQ", "Script", "Stateful", "Tiebreaker", "VIP"),
+        *("RabbitMQ", "Redis", "Script", "Stateful", "Tiebreaker", "VIP"),
     ] == NAMES
 
 
@@ -181,7 +181,7 @@ def test_shipped_agents_declare_their_release_class():
     declared = {name: metadata(name).findtext(path) for name in NAMES}
 
     processes = ["ApiService", "Container", "HAProxy", "NovaRecovery"]
-    processes += ["PostgreSQL", "Process", "RabbitMQ"]
+    processes += ["PostgreSQL", "Process", "RabbitMQ", "Redis"]
     assert {name: value for name, value in declared.items() if value} == {
         "VIP": "kernel",
         "Filesystem": "fence",

@@ -8,12 +8,16 @@ from pathlib import Path
 
 from scripts.lab.host import LabError
 from tests.lab.databases.faults import FAULTS, GALERA_FAULTS, POSTGRESQL_FAULTS
-from tests.lab.databases.howto_kinds import GALERA, REDIS
+from tests.lab.databases.howto_kinds import GALERA, HEARTBEAT_REDIS, REDIS
 from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import MANAGERS
 from tests.lab.databases.site import running_site
 
-ALL_KINDS = KINDS | {"galera": GALERA, "redis": REDIS}
+ALL_KINDS = KINDS | {
+    "galera": GALERA,
+    "redis": REDIS,
+    "heartbeat-redis": HEARTBEAT_REDIS,
+}
 ALL_FAULTS = FAULTS | GALERA_FAULTS | POSTGRESQL_FAULTS
 OWN_FAULTS = {
     "galera": GALERA_FAULTS,
@@ -38,8 +42,8 @@ def main(arguments: list[str]) -> None:
             # Patroni is compared with the built-in agent, which Pacemaker cannot run.
             if manager == ("pacemaker" if kind == "postgresql" else "patroni"):
                 continue
-            if kind == "galera" and manager != "clusterd":
-                continue  # It needs a declared load balancer.
+            if kind in ("galera", "redis") and manager != "clusterd":
+                continue  # It needs a declared load balancer, or the record.
             faults = (each for each in options.faults if each in known)
             left = [each for each in faults for _ in range(options.n)]
             while left:

@@ -55,6 +55,7 @@ SHIPPED = {
     },
     "Process": {"command": PROGRAM},
     "RabbitMQ": {"members": "n1 n2", "programs": DIRECTORY},
+    "Redis": {"members": "n1 n2", "password": "wrong", "config": FILE},
     "Script": {"start_command": PROGRAM, "stop_command": PROGRAM},
     "Stateful": {"state": f"{DIRECTORY}/role"},
     "Tiebreaker": {"location": DIRECTORY},
@@ -112,6 +113,7 @@ CLONES = {
     "clusterd:Galera": {"promotable": True},
     "clusterd:PostgreSQL": {"promotable": True},
     "clusterd:RabbitMQ": {},
+    "clusterd:Redis": {"promotable": True},
     "clusterd:Stateful": {"promotable": True},
 }
 REFUSED = {"clusterd:Tiebreaker", "systemd:missing"}

@@ -14,6 +14,10 @@ SMALL_MARIADB = """
 printf '%s\\n' [mariadbd] innodb_buffer_pool_size=16M innodb_log_file_size=8M \\
     >/etc/mysql/mariadb.conf.d/80-small.cnf
 """
+_HEARTBEAT_REDIS_SETUP = """
+apt-get install -y resource-agents
+printf '%s CHANGE-ME\\n' requirepass masterauth >>/etc/redis/redis.conf
+"""
 _REDIS_CLI = "REDISCLI_AUTH=CHANGE-ME redis-cli"
 
 
@@ -31,10 +35,24 @@ GALERA = replace(
     moves="sql",
     serving_host=f"mariadb -h {VIP} -ushop --connect-timeout=2 -Ne 'SELECT @@hostname'",
 )
+
+
+def _redis_configuration(resource, **clone):
+    found = _configuration(REDIS_PAGE)
+    found["resources"]["redis"] = resource
+    found["clones"]["db"] |= clone
+    return found
+
+
 REDIS = Kind(
-    configuration=_configuration(REDIS_PAGE),
-    setup=scripts(section(REDIS_PAGE)),
-    packages=("redis-server", "resource-agents"),
+    configuration=_redis_configuration(
+        {
+            "agent": "clusterd:Redis",
+            "params": {"members": "n1 n2 n3", "password": "CHANGE-ME"},
+        }
+    ),
+    setup=scripts(section(REDIS_PAGE))[:1],
+    packages=("redis-server",),
     protocol="redis",
     create="",
     read=f"{_REDIS_CLI} -h {VIP} smembers t",
@@ -42,4 +60,13 @@ REDIS = Kind(
     is_follower=f"{_REDIS_CLI} info replication | grep -q master_link_status:up",
     process="redis-server",
     rebuild="",
+)
+HEARTBEAT_REDIS = replace(
+    REDIS,
+    configuration=_redis_configuration(
+        {"agent": "ocf:heartbeat:redis", "params": {"wait_last_known_master": True}},
+        notify=True,
+    ),
+    setup=[*REDIS.setup, (ALL, _HEARTBEAT_REDIS_SETUP)],
+    packages=("redis-server", "resource-agents"),
 )

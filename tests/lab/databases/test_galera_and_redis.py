@@ -1,10 +1,12 @@
 """The how-tos for Galera and Redis work as printed, under a writing client."""
 
 import contextlib
+import shlex
 import subprocess
 import sys
 
 import pytest
+import yaml
 
 from scripts.lab.cluster import ROOT
 from scripts.lab.topology import VIP
@@ -12,12 +14,13 @@ from tests.lab.databases import faults
 from tests.lab.databases.howto_kinds import (
     GALERA,
     GALERA_PAGE,
+    HEARTBEAT_REDIS,
     REDIS,
     REDIS_PAGE,
     SMALL_MARIADB,
 )
 from tests.lab.databases.managers import Clusterd
-from tests.lab.databases.site import empty_site
+from tests.lab.databases.site import empty_site, running_site
 from tests.lab.howto.debian_cluster import form_cluster
 from tests.lab.howto.page import TIMEOUT, follow, scripts, section, shell
 
@@ -115,13 +118,59 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             assert replicated < site.await_copies()
 
         def primary_reboots():
-            faults.reboot(site)  # The agent starts the server with `su`, in a session.
+            faults.reboot(site)
+            assert site.result().lost == 0
             history = shell(site.primary(), "clusterctl history")
             assert "failed on" not in history[history.index("system shutdown") :]
 
+        def all_fail():
+            """The last primary returns empty, and with only an empty replica."""
+            site.await_whole()
+            replicated, last = site.await_copies(), site.primary()
+            empty, complete = site.others(last)
+            for each in (last, empty):  # A running server keeps its open files.
+                shell(each, "rm -r /var/lib/redis/*")
+            for each in (complete, last, empty):
+                each.power_off()
+            site.boot(last, empty)
+            waits = (
+                f"clusterctl status -o json | grep -q 'waiting for.*{complete.name}'"
+            )
+            shell(last, f"until {waits}; do sleep 0.5; done")
+            assert site.primary() is None
+            site.boot(complete)
+            site.await_service()
+            assert replicated <= site.await_copies()
+
         hooks = {
             "started": site.start_writing,
+            "all-fail": all_fail,
             "primary-fails": primary_fails,
             "primary-reboots": primary_reboots,
         }
         follow_page(REDIS_PAGE, site.hosts, hooks)
+
+
+@pytest.mark.long
+@pytest.mark.databases
+def test_third_party_redis_agent_fails_over_and_can_be_replaced(tmp_path):
+    with running_site(tmp_path, HEARTBEAT_REDIS, Clusterd()) as site:
+        faults.reboot(site)  # The agent starts the server with `su`, in a session.
+        host = site.primary()
+        history = shell(host, "clusterctl history")
+        assert "failed on" not in history[history.index("system shutdown") :]
+        site.await_whole()
+        replicated, host = site.await_copies(), site.primary()
+        text = yaml.safe_dump(REDIS.configuration).replace(
+            "members:", f"source: {host.name}\n      members:"
+        )
+
+        shell(
+            host,
+            f"clusterctl resource stop db --wait; echo {shlex.quote(text)} >db.yaml\n"
+            "clusterctl config apply db.yaml --yes; clusterctl resource start db",
+        )
+
+        site.await_whole()
+        assert site.primary() is host
+        assert replicated <= site.await_copies()

@@ -1,0 +1,131 @@
+"""The local Redis server, its peers, and what the agent remembers between actions."""
+
+import json
+import time
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from clusterd.builtin_agents.redis.client import Client, NoResponse
+from clusterd.builtin_agents.redis.positions import Server
+from clusterd.ocf.agent import write_file
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.launch import write_secret
+from clusterd.ocf.members import parse_members, this_member
+from clusterd.ocf.process import read_text, remove
+from clusterd.ocf.promotion import clear_promotion_score, set_promotion_score
+
+PORT = 6379
+NOWHERE = ("127.0.0.1", 0)
+"""The source of a replica that follows nobody. It accepts no writes, and Redis lets no
+other server copy it."""
+LOCAL_SECONDS, PEER_SECONDS = 8.0, 2.0
+_SCORE = 1
+
+
+class Instance:
+    """One member's server."""
+
+    def __init__(self, call: Call, members: str, password: str, user: str) -> None:
+        self.call, self.password, self.user = call, password, user
+        self.members = {each.name: each for each in parse_members(members)}
+        self.node = this_member([*self.members.values()], call).name
+        self.peers = [each for each in self.members if each != self.node]
+
+    def endpoint(self, node: str) -> tuple[str, int]:
+        """Return the address and port of a member. Raises Failed."""
+        if node not in self.members:
+            raise Failed(f"{node} is not in parameter `members`")
+        return self.members[node].address, self.members[node].port or PORT
+
+    def connect(self, seconds: float = LOCAL_SECONDS) -> Client:
+        """Connect to the local server, which may still have the previous password."""
+        address, port = self.endpoint(self.node)
+        previous = read_text(self.call.file("password"))
+        passwords = [*dict.fromkeys(filter(None, (previous, self.password)))]
+        try:  # Loopback first, so that a failure of DNS restarts nothing.
+            return Client("127.0.0.1", port, passwords, seconds)
+        except NoResponse as error:
+            if not isinstance(error.__cause__, ConnectionRefusedError):
+                raise
+        return Client(address, port, passwords, seconds)
+
+    def connect_to(self, node: str, seconds: float = PEER_SECONDS) -> Client:
+        """Connect to another member."""
+        return Client(*self.endpoint(node), [self.password], seconds)
+
+    def servers(self, nodes: Iterable[str]) -> tuple[dict[str, Server], dict[str, str]]:
+        """Query other members at once; return their states and the others' errors."""
+        found: dict[str, Server] = {}
+        errors: dict[str, str] = {}
+
+        def query(node: str) -> None:
+            try:
+                with self.connect_to(node) as client:
+                    found[node] = client.server()
+            except Failed as error:
+                errors[node] = str(error)
+
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(query, nodes))
+        return found, errors
+
+    def write_configuration(self, included: str) -> str:
+        """Write the file with which the server starts, and return its path."""
+        lines = (
+            f"include {_quoted(included)}",
+            "daemonize no",
+            "supervised no",
+            'pidfile ""',
+            f"port {self.endpoint(self.node)[1]}",
+            "replicaof {} {}".format(*NOWHERE),
+            f"replica-announce-ip {_quoted(self.node)}",
+            f"requirepass {_quoted(self.password)}",
+            f"masterauth {_quoted(self.password)}",
+        )
+        write_secret(self.call.file("conf"), "\n".join(lines) + "\n", self.user)
+        self.save_password()
+        return self.call.file("conf")
+
+    def save_password(self) -> None:
+        """Remember that the server has the configured password."""
+        write_secret(self.call.file("password"), self.password, "")
+
+    def recall(self, name: str) -> Any:  # JSON.
+        """Return a value that was remembered since the server's start, or None."""
+        return self._memory().get(name)
+
+    def remember(self, name: str, value: object) -> None:
+        """Keep a value until the server stops."""
+        if (memory := self._memory()).get(name) != value:
+            write_file(self.call.file("memory"), json.dumps({**memory, name: value}))
+
+    def has_lasted(self, name: str, seconds: float, *, is_true: bool) -> bool:
+        """Tell whether a condition has held at each call for that long."""
+        since = (self.recall(name) or time.monotonic()) if is_true else None
+        self.remember(name, since)
+        return since is not None and time.monotonic() - since >= seconds
+
+    def set_score(self, *, is_eligible: bool) -> None:
+        """Offer this instance for a promotion, or withdraw it. Raises Failed."""
+        if self.recall("score") != is_eligible or self.call.is_probe:
+            if is_eligible:
+                set_promotion_score(_SCORE)
+            else:
+                clear_promotion_score()
+            self.remember("score", is_eligible)
+
+    def _memory(self) -> dict[str, Any]:
+        return dict(json.loads(read_text(self.call.file("memory")) or "{}"))
+
+
+def forget(call: Call) -> None:
+    """Remove the files of an instance that has stopped."""
+    for name in ("memory", "password", "conf"):
+        remove(call.file(name))
+
+
+def _quoted(text: str) -> str:
+    """Quote a value for redis.conf."""
+    return '"' + "".join(f"\\x{each:02x}" for each in text.encode()) + '"'

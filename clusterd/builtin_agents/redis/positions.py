@@ -1,0 +1,149 @@
+"""Compare the data of Redis servers. Pure.
+
+A server that loads its append-only file forgets its replication ID and offset, and an
+empty one looks like any other. So the primary keeps a position in a key. That key is
+replicated, saved, restored and lost together with the data.
+"""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+_PING_BYTES = 14
+"""A primary's PING in the replication stream, which is shorter than any write."""
+
+
+class Position(NamedTuple):
+    """Each promotion raises `term`, and each monitor of the primary raises `serial`."""
+
+    term: int = 0
+    serial: int = 0
+    is_final: bool = False
+    """The primary wrote it as it was demoted, so no write follows it in this term."""
+
+    @classmethod
+    def parse(cls, text: str) -> "Position":
+        """Read the key's value; anything else gives `NONE`."""
+        words = text.split()
+        if len(words) != 3 or not all(e.isascii() and e.isdigit() for e in words):
+            return NONE
+        return cls(int(words[0]), int(words[1]), words[2] == "1")
+
+    def __str__(self) -> str:
+        """Format the key's value."""
+        return f"{self.term} {self.serial} {self.is_final:d}"
+
+
+NONE = Position()
+"""The position of a server that is empty, or has data from outside the cluster."""
+
+
+class Term(NamedTuple):
+    """The current term, and the position at which its primary was promoted."""
+
+    number: int = 0
+    base: Position = NONE
+
+    @classmethod
+    def parse(cls, text: str) -> "Term":
+        """Read the `data` of the replication record, which is empty at first."""
+        number, _, base = text.partition(" ")
+        return cls(int(number or 0), Position.parse(base))
+
+    def __str__(self) -> str:
+        """Format the `data` of the replication record."""
+        return f"{self.number} {self.base}"
+
+
+class Server(NamedTuple):
+    """The state of a server; `position` is `NONE` while it loads its data."""
+
+    info: Mapping[str, str]
+    """The fields of the command INFO."""
+    position: Position
+
+    @property
+    def is_primary(self) -> bool:
+        """Whether it accepts writes."""
+        return self.info["role"] == "master"
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether it is reading its files, or a copy of the primary's data."""
+        return self.info["loading"] == "1"
+
+    @property
+    def is_linked(self) -> bool:
+        """Whether it is a replica that receives the writes of its source."""
+        return self.info.get("master_link_status") == "up"
+
+    @property
+    def source(self) -> tuple[str, int]:
+        """The address and port that it follows; empty for a primary."""
+        return self.info.get("master_host", ""), int(self.info.get("master_port", 0))
+
+    @property
+    def offset(self) -> int:
+        """Its position in the replication stream, in bytes."""
+        return int(self.info["master_repl_offset"])
+
+    @property
+    def keys(self) -> int:
+        """The number of keys in all databases, without that of the position."""
+        databases = (
+            v for k, v in self.info.items() if k[:2] == "db" and k[2:].isdigit()
+        )
+        count = sum(int(parse_fields(each)["keys"]) for each in databases)
+        return count - (self.position != NONE)
+
+    def replicas(self) -> dict[str, int]:
+        """Return the offset that each connected replica has acknowledged, by name."""
+        lines = (
+            v for k, v in self.info.items() if k[:5] == "slave" and k[5:].isdigit()
+        )
+        return {
+            each["ip"]: int(each["offset"])
+            for each in map(parse_fields, lines)
+            if each["state"] == "online" and int(each["offset"])
+        }
+
+    def is_ahead_of(self, other: "Server") -> bool:
+        """Tell whether it is known to have a write that `other` lacks."""
+        if self.position != other.position:
+            return self.position > other.position
+        is_comparable = self.info["master_replid"] == other.info["master_replid"]
+        return is_comparable and self.offset > other.offset + _PING_BYTES
+
+    def is_contained_in(self, primary: "Server", term: Term) -> bool:
+        """Tell whether the primary of `term` is known to have all of its writes."""
+        own, base = self.position, term.base
+        if own == NONE:
+            return not self.keys
+        if own.term == term.number:
+            return own <= primary.position
+        if own.term == base.term and (own < base or (own == base and own.is_final)):
+            return True
+        is_same_stream = self.info["master_replid"] == primary.info["master_replid2"]
+        end = int(primary.info["second_repl_offset"]) - 1
+        return is_same_stream and self.offset <= end + _PING_BYTES
+
+
+def parse_fields(text: str) -> dict[str, str]:
+    """Read a value of INFO such as `keys=1,expires=0`."""
+    return dict(each.partition("=")[::2] for each in text.split(","))
+
+
+def first_primary(servers: Mapping[str, Server], source: str) -> tuple[str, str]:
+    """Choose among all members while there is no record, or say why that is unsafe."""
+    best = next(iter(servers))
+    for node, server in servers.items():
+        if server.is_ahead_of(servers[best]):
+            best = node
+    filled = [node for node, server in servers.items() if server.keys]
+    if servers[best].position != NONE or not filled:
+        return best, ""
+    if source in filled or len(filled) == 1:
+        return source if source in filled else filled[0], ""
+    return "", (
+        f"{', '.join(filled)} have data; set the parameter `source` to the one whose"
+        " data the others shall copy"
+    )

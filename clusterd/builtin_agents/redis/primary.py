@@ -1,0 +1,178 @@
+"""Promote and demote a server, and record the replicas that could replace it."""
+
+import time
+from contextlib import suppress
+from dataclasses import replace
+
+from clusterd.builtin_agents.redis.client import KEY, Client
+from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
+from clusterd.builtin_agents.redis.positions import NONE, Position, Server, Term
+from clusterd.builtin_agents.redis.replica import elect_first_primary
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.replication import Record, read_record, store_record
+
+LAG_SECONDS = 20.0
+"""A replica that lacks writes of this age is promoted only with an override."""
+_CATCH_UP_SECONDS = 5.0
+_POLL_SECONDS = 0.02
+
+
+def promote(instance: Instance, client: Client, source: str) -> None:
+    """Make the server the primary, unless a running one has writes that it lacks."""
+    record, own = read_record(), client.server()
+    if own.is_primary and instance.recall("position"):
+        return
+    client.call("REPLICAOF", *NOWHERE)
+    if record.revision:
+        own, peers = _compare(instance, client, record)
+    else:
+        node, why = elect_first_primary(instance, own, source)
+        if node != instance.node:
+            raise Failed(why or f"{node} has the data to start with")
+        peers = {}
+    known = (own.position.term, *(each.position.term for each in peers.values()))
+    term = Term(max(Term.parse(record.data).number, *known) + 1, own.position)
+    equal = frozenset(
+        node
+        for node, each in peers.items()
+        if each.position == own.position and not each.is_ahead_of(own)
+    )
+    record = _with_replicas(replace(record, primary=instance.node), equal, frozenset())
+    record = replace(record, data=str(term))
+    if record.revision:
+        store_record(record)
+    instance.remember("position", str(Position(term.number)))
+    instance.remember("acknowledged", dict.fromkeys(equal, own.offset))
+    instance.remember("offsets", [[time.monotonic(), own.offset]])
+    endpoint = instance.endpoint(instance.node)
+    # They would copy this server before they have kept their own data.
+    _redirect(instance, [k for k, v in peers.items() if v.source == endpoint], NOWHERE)
+    client.call("REPLICAOF", "NO", "ONE")
+    _write_first_position(instance, client)
+    if not record.revision:  # Only now: a record rules out servers without a position.
+        store_record(record)
+    primary = client.server()
+    # Their own monitors would do this too, but later.
+    contained = [each for each in equal if peers[each].is_contained_in(primary, term)]
+    _redirect(instance, contained, endpoint)
+
+
+def _redirect(instance: Instance, nodes: list[str], source: tuple[str, int]) -> None:
+    for node in nodes:
+        with suppress(Failed), instance.connect_to(node) as peer:
+            peer.call("REPLICAOF", *source)
+
+
+def _write_first_position(instance: Instance, client: Client) -> None:
+    """Write a position although no replica is connected yet, or the memory is full."""
+    limits = {e: client.setting(e) for e in ("min-replicas-to-write", "maxmemory")}
+    try:
+        for name in limits:
+            client.call("CONFIG", "SET", name, 0)
+        advance(instance, client)
+    finally:
+        for name, value in limits.items():
+            client.call("CONFIG", "SET", name, value)
+
+
+def _compare(
+    instance: Instance, client: Client, record: Record
+) -> tuple[Server, dict[str, Server]]:
+    """Return this server and its peers. Raises Failed if it is known to lack writes."""
+    term, is_forced = Term.parse(record.data), instance.node in record.forced
+    deadline = time.monotonic() + instance.call.remaining() / 2
+    while True:
+        own = client.server()
+        peers, _ = instance.servers(record.available.intersection(instance.peers))
+        recorded = peers.keys() & {record.primary, *record.synchronous}
+        loading = sorted(each for each in recorded if peers[each].is_loading)
+        if is_forced or not loading or time.monotonic() > deadline:
+            break
+        time.sleep(0.25)
+    if own.position == NONE:
+        raise Failed("this server does not have the cluster's data")
+    if is_forced:
+        return own, peers
+    if own.position < term.base:
+        raise Failed(
+            "this server's data is older than at the last promotion; to use it anyway:"
+            f" clusterctl move CLONE {instance.node} --override outdated"
+        )
+    for node in loading:
+        raise Failed(f"{node} is still loading its data, which may be newer")
+    for node in sorted(each for each in recorded if peers[each].is_ahead_of(own)):
+        raise Failed(f"{node} has newer data")
+    return own, peers
+
+
+def demote(instance: Instance, client: Client) -> None:
+    """End the writes, let the replicas receive them all, and follow nobody."""
+    if not client.server().is_primary:
+        return
+    pause = ("CLIENT", "PAUSE", round(2000 * _CATCH_UP_SECONDS), "WRITE")
+    try:
+        client.call("MULTI")
+        client.call("SET", KEY, _next_position(instance)._replace(is_final=True))
+        client.call(*pause)
+        client.call("EXEC")
+    except Failed:  # It accepts no writes, or the cluster has not promoted it.
+        with suppress(Failed):
+            client.call("DISCARD")
+        client.call(*pause)
+    deadline = time.monotonic() + _CATCH_UP_SECONDS
+    end = (own := client.server()).offset
+    while min(own.replicas().values(), default=end) < end:
+        if time.monotonic() > deadline:
+            break
+        time.sleep(_POLL_SECONDS)
+        own = client.server()
+    client.call("REPLICAOF", *NOWHERE)
+    client.call("CLIENT", "UNPAUSE")
+
+
+def advance(instance: Instance, client: Client) -> None:
+    """Write the next position, which also tests that clients can write."""
+    client.select()
+    client.call("SET", KEY, _next_position(instance))
+
+
+def _next_position(instance: Instance) -> Position:
+    """Count in the agent's memory, because a client may flush the key."""
+    last = Position.parse(instance.recall("position") or "")
+    if last == NONE:
+        raise Failed("it runs as a primary, but the cluster has not promoted it")
+    position = Position(last.term, last.serial + 1)
+    instance.remember("position", str(position))
+    return position
+
+
+def record_replicas(instance: Instance, own: Server) -> None:
+    """Record the replicas that have all writes older than `LAG_SECONDS`."""
+    record, now = read_record(), time.monotonic()
+    if record.primary != instance.node:
+        raise Failed("this node's copy of the replication record is outdated")
+    offsets = [*instance.recall("offsets"), [now, own.offset]]
+    while offsets[1:] and offsets[1][0] < now - LAG_SECONDS:
+        del offsets[0]
+    connected = {k: v for k, v in own.replicas().items() if k in instance.peers}
+    acknowledged = {**instance.recall("acknowledged"), **connected}
+    instance.remember("offsets", offsets)
+    instance.remember("acknowledged", acknowledged)
+    current = frozenset(
+        node
+        for node, offset in acknowledged.items()
+        if offset >= offsets[0][1] and (node in connected or node in record.available)
+    )
+    new = _with_replicas(record, current, current.intersection(connected))
+    if new != record:
+        store_record(new)
+
+
+def _with_replicas(
+    record: Record, replicas: frozenset[str], connected: frozenset[str]
+) -> Record:
+    """Return a record by which any one of the replicas may be promoted."""
+    copies = max(1, len(replicas))
+    return replace(
+        record, synchronous=replicas, copies=copies, connected=connected, required=0
+    )

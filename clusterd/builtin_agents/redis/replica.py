@@ -1,0 +1,111 @@
+"""Decide whether a replica may be promoted, and make it follow the primary."""
+
+import time
+from pathlib import Path
+
+from clusterd.builtin_agents.redis.client import Client
+from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
+from clusterd.builtin_agents.redis.positions import NONE, Server, Term, first_primary
+from clusterd.ocf.command import run_command
+from clusterd.ocf.faults import IN_PROGRESS, Failed
+from clusterd.ocf.journal import log_warning
+from clusterd.ocf.launch import owner
+from clusterd.ocf.replication import Record
+
+KEPT_PREFIX = "clusterd-kept-"
+_KEPT_MAX = 3
+_LINK_FILES = """
+rm -rf "$0.new" && mkdir "$0.new" || exit
+for each; do [ ! -e "$each" ] || cp -al "$each" "$0.new" || exit; done
+mv "$0.new" "$0" && sync -f "$0"
+"""
+"""Hard links suffice: a resynchronization replaces the files, and changes none."""
+
+
+def elect_first_primary(
+    instance: Instance, own: Server, source: str
+) -> tuple[str, str]:
+    """Return the first primary, or why there is none yet. It needs every member."""
+    servers, errors = instance.servers(instance.peers)
+    servers[instance.node] = own
+    errors |= {k: "it is loading its data" for k, v in servers.items() if v.is_loading}
+    for node, error in sorted(errors.items()):
+        return "", f"the first promotion waits for {node}: {error}"
+    return first_primary({node: servers[node] for node in instance.members}, source)
+
+
+def update_score(instance: Instance, own: Server, record: Record, source: str) -> str:
+    """Offer a replica for a promotion if it has the data; return what it waits for."""
+    if not record.revision:
+        node, why = elect_first_primary(instance, own, source)
+        instance.set_score(is_eligible=node == instance.node)
+        return why
+    instance.set_score(is_eligible=own.position != NONE)
+    return ""
+
+
+def follow(instance: Instance, client: Client, own: Server, record: Record) -> str:
+    """Follow the recorded primary if that runs; return what is wrong, if anything."""
+    if own.is_loading:
+        return f"{IN_PROGRESS}loading the data of {record.primary}"
+    term, node = Term.parse(record.data), record.primary
+    servers, errors = instance.servers({node} - {instance.node})
+    primary = servers.get(node)
+    is_copying = own.info["master_sync_in_progress"] == "1"
+    if primary and primary.is_primary and primary.position.term == term.number:
+        if own.source != instance.endpoint(node):
+            if not own.is_contained_in(primary, term):
+                _keep_data(instance, client, own, node)
+            client.call("REPLICAOF", *instance.endpoint(node))
+        elif own.is_linked:
+            return ""
+        if is_copying:
+            return f"{IN_PROGRESS}copying the data of {node}"
+        log = client.setting("logfile") or "Redis's log"
+        return f"it does not replicate from {node}; see {log}"
+    if not own.is_linked and not is_copying and own.source != NOWHERE:
+        # Whatever answers there next may have other data.
+        client.call("REPLICAOF", *NOWHERE)
+    if node in errors and node in record.available:
+        return f"cannot query the primary, {node}: {errors[node]}"
+    if own.position == NONE:
+        return _without_data(instance, record)
+    return ""
+
+
+def _without_data(instance: Instance, record: Record) -> str:
+    others = sorted({record.primary, *record.synchronous} - {instance.node})
+    waits = f"; waiting for {' or '.join(others)}" if others else ""
+    return f"it does not have the cluster's data, so it is not promoted{waits}"
+
+
+def _keep_data(instance: Instance, client: Client, own: Server, primary: str) -> None:
+    """Keep the server's files, before the primary's data replaces them."""
+    if instance.recall("kept") == str(own.position):
+        return
+    if (
+        own.info["aof_enabled"] != "1"
+        and own.info["rdb_changes_since_last_save"] != "0"
+    ):
+        client.call("SAVE")
+    directory = client.setting("dir")
+    names = map(client.setting, ("dbfilename", "appenddirname", "appendfilename"))
+    target = (
+        f"{directory}/{KEPT_PREFIX}{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
+    )
+    earlier = sorted(Path(directory).glob(f"{KEPT_PREFIX}*Z"))
+    files = (f"{directory}/{each}" for each in names if each)
+    _run(instance, "sh", "-c", _LINK_FILES, target, *files)
+    instance.remember("kept", str(own.position))
+    log_warning(f"{primary} may lack writes of this server; kept its data in {target}")
+    for each in earlier[: 1 - _KEPT_MAX]:
+        log_warning(f"deleting the oldest kept data, {each}")
+        _run(instance, "rm", "-rf", str(each))
+
+
+def _run(instance: Instance, *argv: str) -> None:
+    """Run a command as the server's user, who controls these paths."""
+    seconds = instance.call.remaining(reserve=10.0)
+    done = run_command(argv, seconds, account=owner(instance.user))
+    if done.status:
+        raise Failed(f"cannot keep the server's data: {' '.join(done.output.split())}")

@@ -1,0 +1,308 @@
+"""The agent `Redis` with real servers on loopback; the tests act as the cluster."""
+
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from clusterd.ocf.testing.cluster import Cluster
+from scripts.lab.waiting import wait_until
+from tests.agents.runner import AGENTS, Resource
+from tests.loopback import reserve_port
+
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.parallel,
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not shutil.which("redis-server"),
+        reason="needs root and redis-server",
+    ),
+]
+
+NODES = ("n1", "n2", "n3")
+TIMEOUT = 90.0
+CONFIGURATION = """\
+bind 127.0.0.1
+dir {0}
+logfile {0}.log
+appendonly yes
+appendfsync no
+repl-diskless-sync-delay 0
+"""
+
+
+class Site:
+    def __init__(self, directory):
+        self.directory, self.cluster = directory, Cluster(directory)
+        self.cluster.set_available(*NODES)
+        self.ports = {each: reserve_port() for each in NODES}
+        self.parameters = {
+            "members": " ".join(f"{n}=127.0.0.1:{e}" for n, e in self.ports.items()),
+            "password": 'a "b\\ #ü',
+        }
+        self.running = set()
+        for node in NODES:
+            self.empty(node)
+            (directory / f"{node}.conf").write_text(
+                CONFIGURATION.format(self.data(node))
+            )
+
+    def data(self, node):
+        return self.directory / f"{node}-data"
+
+    def empty(self, node):
+        shutil.rmtree(self.data(node), ignore_errors=True)
+        self.data(node).mkdir()
+        shutil.chown(self.data(node), "redis")
+
+    def resource(self, node):
+        return Resource(
+            agent=AGENTS / "Redis",
+            directory=self.directory / f"{node}-state",
+            parameters={**self.parameters, "config": f"{self.directory}/{node}.conf"},
+            extra=self.cluster.surroundings(node),
+        )
+
+    def run(self, node, action):
+        interval = 3 if action == "monitor" else 0
+        return self.resource(node).run(action, interval=interval, timeout=TIMEOUT)
+
+    def must(self, action, *nodes):
+        for node in nodes:
+            if action == "start":
+                self.running.add(node)
+            outcome = self.run(node, action)
+            assert outcome.code == 0, outcome.stderr
+            if action == "stop":
+                self.running.discard(node)
+
+    def crash(self, *nodes):
+        for node in nodes:
+            os.kill(self.resource(node).pid(), signal.SIGKILL)
+        self.must("stop", *nodes)
+
+    def monitor_all(self):
+        return {node: self.run(node, "monitor") for node in sorted(self.running)}
+
+    def cli(self, node, *words):
+        return subprocess.run(
+            ["redis-cli", "-p", str(self.ports[node]), *words],
+            env={**os.environ, "REDISCLI_AUTH": self.parameters["password"]},
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            check=True,
+        ).stdout.strip()
+
+    def wait(self, what, condition):
+        logs = sorted(self.directory.glob("*.log"))
+        wait_until(what, condition, timeout=TIMEOUT, interval=0.2, logs=logs)
+
+    def settle(self, primary):
+        """Run the monitors until the record has all other running servers."""
+        replicas = self.running - {primary}
+
+        def is_whole():
+            codes = {node: each.code for node, each in self.monitor_all().items()}
+            connected = set(self.cluster.replication()["connected"].split())
+            healthy = {primary: 8, **dict.fromkeys(replicas, 0)}
+            return (codes, connected) == (healthy, replicas)
+
+        self.wait("the replicas", is_whole)
+        self.monitor_all()
+
+    def write(self, primary, key):
+        assert self.cli(primary, "set", key, "1") == "OK"
+        self.wait("the copies", lambda: self.holders(key) == self.running)
+
+    def holders(self, key):
+        return {each for each in self.running if self.cli(each, "get", key) == "1"}
+
+    def kept(self, node):
+        return sorted(self.data(node).glob("clusterd-kept-*"))
+
+    def reason(self, node, code):
+        """Run the monitors until one reports `code`, and return its reason."""
+        self.wait("the problem", lambda: self.monitor_all()[node].code == code)
+        return self.run(node, "monitor").reason
+
+
+@pytest.fixture
+def new_site():
+    with tempfile.TemporaryDirectory(prefix="redis-") as name:
+        shutil.chown(name, "redis")
+        Path(name).chmod(0o755)
+        built = Site(Path(name))
+        try:
+            yield built
+        finally:
+            built.must("stop", *built.running)
+
+
+@pytest.fixture
+def site(new_site):
+    """Three servers with the key `first`; n1 is the primary."""
+    new_site.must("start", *NODES)
+    new_site.monitor_all()
+    assert new_site.cluster.to_promote() == {"n1"}
+    new_site.must("promote", "n1")
+    new_site.settle("n1")
+    new_site.write("n1", "first")
+    return new_site
+
+
+def test_emptied_primary_is_neither_promoted_nor_copied(site):
+    site.crash("n1")
+    site.empty("n1")
+    site.must("start", "n1")
+    site.monitor_all()
+
+    assert site.cluster.to_promote() == {"n2", "n3"}
+    site.cluster.set_available(*NODES, forced="n1")
+    assert "does not have the cluster's data" in site.run("n1", "promote").reason
+    assert site.holders("first") == {"n2", "n3"}
+
+    site.must("promote", "n2")
+    site.settle("n2")
+    assert site.holders("first") == set(NODES)
+    assert not any(map(site.kept, NODES))
+
+
+def test_empty_replica_waits_after_a_full_outage_and_says_for_whom(site):
+    site.crash(*NODES)
+    site.empty("n2")
+    site.cluster.set_available("n2")
+    site.must("start", "n2")
+
+    assert site.reason("n2", 190).endswith("is not promoted; waiting for n1 or n3")
+    assert site.cluster.to_promote() == set()
+
+
+def test_primary_with_restored_data_is_not_promoted_over_a_replica(site):
+    backup = site.directory / "backup"
+    subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
+    site.monitor_all()
+    site.write("n1", "second")
+    site.crash(*NODES)
+    shutil.rmtree(site.data("n1"))
+    backup.rename(site.data("n1"))
+    site.must("start", *NODES)
+
+    assert site.run("n1", "promote").reason == "n2 has newer data"
+
+    # With the override, the others keep what they are about to lose.
+    site.cluster.set_available(*NODES, forced="n1")
+    site.must("promote", "n1")
+    site.settle("n1")
+    assert site.holders("second") == set()
+    (kept,) = site.kept("n2")
+    assert any(b"second" in each.read_bytes() for each in kept.glob("*/*.aof"))
+
+
+def test_switchover_loses_no_write_and_a_new_password_restarts_nothing(site):
+    pids = [site.resource(each).pid() for each in NODES]
+    site.parameters["password"] = "changed"  # noqa: S105
+    site.must("reload-agent", *NODES)
+    assert site.cli("n1", "set", "last", "1") == "OK"
+
+    site.must("demote", "n1")
+    assert site.cli("n1", "set", "late", "1").startswith("READONLY")
+    site.must("promote", "n3")
+    site.settle("n3")
+
+    assert site.holders("last") == set(NODES)
+    assert [site.resource(each).pid() for each in NODES] == pids
+    assert not any(map(site.kept, NODES))
+    assert site.run("n1", "report").stdout.startswith("role=replica\nkeys=2\nlink=up\n")
+
+
+def test_replica_that_cannot_authenticate_is_degraded(site):
+    site.cli("n2", "config", "set", "masterauth", "wrong")
+    site.cli("n2", "client", "kill", "type", "master")
+
+    assert site.reason("n2", 190).startswith("it does not replicate from n1; see ")
+    assert site.cluster.replication()["connected"] == "n3"
+
+
+@pytest.mark.long
+def test_disconnected_replica_leaves_the_record(site):
+    site.must("stop", "n2")
+
+    def has_left():
+        site.monitor_all()
+        return site.cluster.replication()["synchronous"] == "n3"
+
+    site.wait("the record", has_left)
+
+
+@pytest.mark.long
+def test_primary_that_refuses_writes_fails_only_if_a_failover_helps(site):
+    site.cli("n1", "config", "set", "maxmemory", "1")
+    assert site.reason("n1", 191).startswith("not serving: Redis refuses writes: OOM")
+
+    site.cli("n1", "config", "set", "maxmemory", "0")
+    site.data("n1").chmod(0o500)
+    site.cli("n1", "config", "set", "save", "3600 1")
+    site.cli("n1", "bgsave")
+    assert "cannot save" in site.reason("n1", 9)
+
+    site.must("demote", "n1")
+    site.must("promote", "n2")
+    site.data("n1").chmod(0o700)
+
+
+@pytest.mark.long
+def test_frozen_primary_fails_and_its_demotion_ends_it(site):
+    os.kill(site.resource("n1").pid(), signal.SIGSTOP)
+    site.parameters["failures"] = "1"
+
+    assert site.run("n1", "monitor").code == 9
+    site.must("demote", "n1")
+    assert site.run("n1", "monitor").code == 7
+
+
+@pytest.mark.long
+def test_server_that_was_promoted_by_hand_fails_at_once(site):
+    site.cli("n2", "replicaof", "no", "one")
+
+    assert site.run("n2", "monitor").code == 9
+    site.must("demote", "n2")
+    site.settle("n1")
+
+
+@pytest.mark.long
+def test_flush_by_a_client_does_not_prevent_a_failover(site):
+    site.cli("n1", "flushall")
+    site.settle("n1")
+    site.write("n1", "second")
+    site.crash("n1")
+    site.monitor_all()
+
+    assert site.cluster.to_promote() == {"n2", "n3"}
+    site.must("promote", "n2")
+
+
+def test_first_promotion_waits_for_a_choice_among_servers_with_data(new_site):
+    site = new_site
+    site.must("start", "n2", "n3")
+    for node in ("n2", "n3"):
+        site.cli(node, "config", "set", "replica-read-only", "no")
+        site.cli(node, "set", node, "1")
+    assert "waits for n1" in site.run("n2", "promote").reason
+    site.must("start", "n1")
+    site.monitor_all()
+    assert site.cluster.to_promote() == set()
+    assert "set the parameter `source`" in site.run("n2", "promote").reason
+
+    site.parameters["source"] = "n3"
+    site.monitor_all()
+    assert site.cluster.to_promote() == {"n3"}
+    site.must("promote", "n3")
+    site.settle("n3")
+
+    assert site.holders("n3") == set(NODES)
+    assert [len(site.kept(each)) for each in NODES] == [0, 1, 0]

@@ -306,3 +306,19 @@ def test_first_promotion_waits_for_a_choice_among_servers_with_data(new_site):
 
     assert site.holders("n3") == set(NODES)
     assert [len(site.kept(each)) for each in NODES] == [0, 1, 0]
+
+
+@pytest.mark.long
+def test_backup_on_one_node_is_restored_once_the_record_has_ended(site):
+    site.must("stop", *NODES)
+    for node in ("n1", "n2"):
+        site.empty(node)
+    (site.directory / "memory/.record").unlink()  # As when the clone is deleted.
+    site.parameters["source"] = "n1"
+    site.must("start", *NODES)
+    site.monitor_all()
+
+    assert site.cluster.to_promote() == {"n3"}
+    site.must("promote", "n3")
+    site.settle("n3")
+    assert site.holders("first") == set(NODES)

@@ -96,7 +96,7 @@ def spec_of(
 
 def client(proxy: Proxy) -> HAProxyClient:
     admin, master = str(proxy.file("admin.sock")), str(proxy.file("master.sock"))
-    return HAProxyClient(admin=admin, master=master, timeout=10)
+    return HAProxyClient(admin=admin, master=master, patience=10)
 
 
 def status_of(proxy: Proxy, member: Member) -> str:
@@ -812,7 +812,7 @@ def test_concurrent_syncs_and_monitors_lose_no_request(
 
 def test_status_query_waits_for_a_master_that_reopens_its_socket(proxy: Proxy) -> None:
     path = str(proxy.directory / "master.sock")
-    asking = HAProxyClient(admin="", master=path, timeout=30.0)
+    asking = HAProxyClient(admin="", master=path, patience=30.0)
     with socket.socket(socket.AF_UNIX) as master, ThreadPoolExecutor() as pool:
         master.settimeout(10)
         master.bind(path)  # It refuses connections until it listens.

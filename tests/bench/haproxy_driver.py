@@ -103,7 +103,7 @@ def _compare(what: str, measure: Callable[[], Iterable[float]]) -> None:
 
 def _load(proxy: Proxy) -> float:
     admin = str(proxy.file("admin.sock"))
-    worker = HAProxyClient(admin=admin, master="", timeout=5).worker_pid()
+    worker = HAProxyClient(admin=admin, master="", patience=5).worker_pid()
     before = _cpu_seconds(worker)
     command = ["wrk", "-t1", "-c64", "-d2s", f"http://{proxy.ip}:{PORT}/"]
     output = subprocess.run(command, capture_output=True, text=True, check=True).stdout

@@ -173,10 +173,10 @@ class Engine:
         found = marked(f"{MARK}={mark_of(self.call)}")
         return [each for each in found if not is_of_another_node(self.call, each)]
 
-    def remove(self, grace_period: float) -> None:
+    def remove(self, patience: float) -> None:
         """Stop and remove the container; raise Failed if a process survives.
 
-        `grace_period` is the number of seconds to wait after the stop signal.
+        `patience` is the number of seconds to wait after the stop signal.
         """
         try:
             found = self.inspect()
@@ -187,8 +187,8 @@ class Engine:
             log_warning(str(error))
             found = ContainerState(None, "")
         if found is not None and found.process is not None:
-            limit = min(grace_period + _QUICK_TIMEOUT, self._time_share(0.75))
-            self._try("stop", f"--time={grace_period:.0f}", seconds=limit)
+            limit = min(patience + _QUICK_TIMEOUT, self._time_share(0.75))
+            self._try("stop", f"--time={patience:.0f}", seconds=limit)
         # The engine may hang or have lost track of the container.
         kill_all(self.processes(), self.call)
         # Also removes a leftover in storage, whose name would block the next start.

@@ -34,15 +34,15 @@ _REOPEN_SECONDS = 2.0
 
 
 class HAProxyClient:
-    """Sends commands to a running HAProxy; `timeout` is in seconds.
+    """Sends commands to a running HAProxy; `patience` is the timeout in seconds.
 
     All methods raise OSError or Failed if the response is missing or invalid.
     """
 
-    def __init__(self, *, admin: str, master: str, timeout: float) -> None:
+    def __init__(self, *, admin: str, master: str, patience: float) -> None:
         self._admin = admin
         self._master = master
-        self._timeout = timeout
+        self._timeout = patience
 
     def worker_pid(self) -> str:
         """Return the pid of the current worker."""

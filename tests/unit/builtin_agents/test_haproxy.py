@@ -67,7 +67,7 @@ def test_reload_failure_reported_by_the_master_is_raised_with_a_hint(
         answering(tmp_path / "a", {"show info": "Pid: 29318\nStopping: 0\n"}) as admin,
         answering(tmp_path / "m", {"reload": REFUSED}) as master,
     ):
-        balancer = HAProxyClient(admin=admin, master=master, timeout=30)
+        balancer = HAProxyClient(admin=admin, master=master, patience=30)
         with pytest.raises(Failed) as refusal:
             balancer.reload(str(tmp_path / "log"), 60)
 
@@ -83,7 +83,7 @@ def test_reload_failure_reported_by_the_master_is_raised_with_a_hint(
 def test_stopping_worker_is_not_serving(tmp_path: Path) -> None:
     answers = {"show info": "Pid: 29318\nStopping: 1\n"}
     with answering(tmp_path / "a", answers) as admin:
-        balancer = HAProxyClient(admin=admin, master="/nowhere", timeout=30)
+        balancer = HAProxyClient(admin=admin, master="/nowhere", patience=30)
         with pytest.raises(Failed, match="the HAProxy worker is stopping"):
             balancer.worker_pid()
 

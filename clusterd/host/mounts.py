@@ -22,7 +22,9 @@ class Mount:
         self.root = unescape(root)
         self.directory = unescape(directory)
         self.source = unescape(source)
-        self.is_read_only = "ro" in f"{options},{shared_options}".split(",")
+        flags = f"{options},{shared_options}".split(",")
+        # After an error, ext4 in newer kernels stays `rw` and adds its own flag.
+        self.is_read_only = not {"ro", "emergency_ro", "shutdown"}.isdisjoint(flags)
 
 
 def all_mounts() -> list[Mount]:

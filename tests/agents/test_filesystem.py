@@ -353,13 +353,15 @@ def dead(mounted: Resource) -> Iterator[Resource]:
 
 
 def test_dead_server_does_not_hang_monitor(dead: Resource) -> None:
-    asked = dead.run("monitor", interval=10)
+    asked = [dead.run("monitor", interval=10, timeout=4) for _ in range(2)]
     read = [
         dead.having(failures="2").run("monitor", interval=60, timeout=4)
         for _ in range(2)
     ]
 
-    assert asked.code == 0
+    assert [each.code for each in asked] == [190, 190]
+    assert asked[0].reason.startswith("in progress: cannot read")
+    assert asked[1].reason.startswith("not serving: cannot read")
     assert [each.code for each in read] == [190, 1]
     assert "timed out after" in read[0].reason
 
@@ -391,6 +393,31 @@ def test_block_device_lifecycle(disk: Resource) -> None:
     codes += [disk.run(action).code for action in ("stop", "stop", "monitor")]
 
     assert codes == [7, 0, 0, 0, 0, 0, 0, 0, 7]
+
+
+def test_nearly_full_disk_is_a_warning(disk: Resource) -> None:
+    disk.run("start")
+    fill = f"cat /dev/zero >'{disk.parameters['directory']}/full' || true"
+    assert disk.run("monitor", interval=10).code == 0
+
+    inside(disk, "sh", "-c", fill)
+    full = disk.run("monitor", interval=10)
+
+    assert (full.code, full.reason.endswith("is nearly full")) == (190, True)
+    assert disk.run("stop").code == 0
+
+
+def test_ext4_that_an_error_made_read_only_fails_monitor(disk: Resource) -> None:
+    disk = disk.having(options="loop,errors=remount-ro")
+    disk.run("start")
+    source = inside(disk, "findmnt", "-no", "SOURCE", disk.parameters["directory"])
+    device = Path(source.strip()).name
+
+    Path(f"/sys/fs/ext4/{device}/trigger_fs_error").write_text("test")
+    failed = disk.run("monitor", interval=10)
+
+    assert (failed.code, "read-only" in failed.reason) == (1, True)
+    assert disk.run("stop").code == 0
 
 
 def test_start_repairs_a_file_system_marked_with_errors(disk: Resource) -> None:

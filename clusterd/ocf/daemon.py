@@ -136,11 +136,11 @@ class Daemon(Agent):
 
     def monitor(self) -> None:
         """Check that the process is running, then run the health check."""
-        process = Service(self.call).require()
-        self.report_process(process.pid)
+        service = Service(self.call)
+        self.report_process(service.require().pid)
         strikes = Strikes(self.call)
         try:
-            problem = self.complaint()
+            problem = service.suspension() or self.complaint()
         except Degraded:  # A degraded service is still up.
             strikes.clear()
             raise

@@ -70,6 +70,25 @@ class Service:
             kill_parent(process, self._call)
         raise NotRunning(reason)
 
+    def suspension(self) -> str:
+        """Describe a main process that a signal has stopped; empty if it runs.
+
+        It must not have run since the previous call: `cpulimit` also sends SIGSTOP.
+        """
+        process, path = recall(self._call), self._call.file("suspended")
+        status = read_text(f"/proc/{process.pid}/status") if process else ""
+        if process is None or "\nState:\tT" not in status:
+            remove(path)
+            return ""
+        switches = [each for each in status.splitlines() if "ctxt_switches" in each]
+        seen = f"{process.pid} {switches}"
+        if read_text(path) == seen:
+            return (
+                f"main process {process.pid} is suspended by a signal such as SIGSTOP"
+            )
+        replace_file(path, seen)
+        return ""
+
     def start(
         self,
         argv: "Sequence[str]",

@@ -268,6 +268,29 @@ def test_stop_command_runs_before_signals(daemon: Resource, tmp_path: Path) -> N
     assert asked.run("monitor").code == 7
 
 
+def test_suspended_process_fails_monitor_unless_it_runs_in_between(
+    daemon: Resource,
+) -> None:
+    idle = daemon.having(command="sleep 600")
+    idle.run("start")
+    status = Path(f"/proc/{idle.pid()}/status")
+
+    def send(number: int, state: str) -> None:
+        os.kill(idle.pid(), number)
+        wait_until(f"state {state}", lambda: f"State:\t{state}" in status.read_text())
+
+    throttled = []
+    for _ in range(3):
+        send(signal.SIGCONT, "S")
+        send(signal.SIGSTOP, "T")
+        throttled.append(idle.run("monitor", interval=10).code)
+    frozen = [idle.run("monitor", interval=10) for _ in range(2)]
+
+    assert throttled == [0, 0, 0]
+    assert [each.code for each in frozen] == [190, 1]
+    assert "suspended by a signal" in frozen[1].reason
+
+
 def test_stopped_process_is_continued_to_shut_down(
     daemon: Resource, tmp_path: Path
 ) -> None:

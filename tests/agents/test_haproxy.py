@@ -208,7 +208,7 @@ def test_reload_that_cannot_bind_keeps_the_old_worker(
     assert "keeps running with its old configuration" in outcome.reason
     assert str(taken) in outcome.reason
     assert get(port) == "one"
-    assert balancer.run("monitor", interval=10).code == 0
+    assert balancer.run("monitor", interval=10).code == 190
     assert balancer.run("monitor", interval=30, level=10).code == 190
 
 
@@ -387,6 +387,30 @@ def test_backend_without_a_server_is_degraded(balancer: Resource, port: int) -> 
     assert outcome.reason == (
         "no usable server in backend a (a1: MAINT); backend `c` does not exist"
     )
+
+
+@pytest.mark.light
+def test_default_monitor_reports_a_backend_whose_servers_have_failed(
+    balancer: Resource, port: int
+) -> None:
+    backends = (
+        "backend dead\n    server d1 127.0.0.1:1 check\n"
+        "backend spare\n    server s1 127.0.0.1:1 check disabled\nbackend empty\n"
+    )
+    write(balancer, CONFIG.format(port=port, text="one") + backends)
+    balancer.run("start")
+
+    wait_until(
+        "a warning",
+        lambda: balancer.run("monitor", interval=10).code,
+        timeout=60,
+        interval=1.0,
+    )
+    outcome = balancer.run("monitor", interval=10)
+
+    assert outcome.code == 190
+    assert outcome.reason.startswith("no usable server in backend dead (d1: ")
+    assert "spare" not in outcome.reason
 
 
 def test_second_listener_is_degraded_only_on_the_same_address(

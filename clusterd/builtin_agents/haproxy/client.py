@@ -31,6 +31,8 @@ _HINTS = {
 }
 _CHUNK = 65536
 _REOPEN_SECONDS = 2.0
+_DOWN_SECONDS = 10.0
+"""Time that a backend may be down, as while its servers restart, without a warning."""
 
 
 class HAProxyClient:
@@ -144,6 +146,17 @@ def parse_statistics(text: str) -> "list[Line]":
         for row in rows
         if row.get("status")
     ]
+
+
+def failed_backends(lines: "list[Line]") -> list[str]:
+    """Return the backends that have been down for a while because of health checks.
+
+    A backend whose servers are all in maintenance is down on purpose.
+    """
+    down = [each for each in lines if each["status"].startswith("DOWN")]
+    failing = {each["proxy"] for each in down if each["name"]}
+    backends = (each for each in down if not each["name"] and each["proxy"] in failing)
+    return [each["proxy"] for each in backends if each["since"] >= _DOWN_SECONDS]
 
 
 def describe_down_backends(wanted: "list[str]", lines: "list[Line]") -> str:

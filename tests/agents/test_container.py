@@ -67,6 +67,18 @@ def test_container_lifecycle_and_exit_detection(container: Resource) -> None:
     assert codes == [7, 0, 0, 0, 1, 0, 7, 0, 0, 7]
 
 
+@pytest.mark.long
+def test_suspended_container_fails_monitor(container: Resource) -> None:
+    assert container.run("start", timeout=60).code == 0
+    assert container.run("monitor", interval=10, timeout=60).code == 0
+    assert (container.directory / "r1.unchecked").exists()
+
+    os.kill(container.pid(), signal.SIGSTOP)
+
+    wait_until("a failure", lambda: container.run("monitor", interval=10).code == 1)
+    assert container.run("stop", timeout=60).code == 0
+
+
 def test_stop_fails_if_the_engine_of_a_running_container_is_gone(
     container: Resource,
 ) -> None:
@@ -182,6 +194,13 @@ def test_image_health_check_runs_at_level_10(container: Resource) -> None:
     ill = [checked.run("monitor", level=n, timeout=60).code for n in (0, 10, 10)]
 
     assert (well, ill) == (0, [0, 190, 1])
+    for _ in range(3):  # As the engine's timer would.
+        podman(
+            *container.parameters["engine_options"].split(), "healthcheck", "run", name
+        )
+    unasked = [container.run("monitor", interval=10, timeout=60) for _ in range(3)]
+    assert [each.code for each in unasked] == [190] * 3
+    assert unasked[0].reason.startswith("not serving: the image's health check fails")
 
 
 @pytest.mark.long

@@ -147,6 +147,21 @@ class Engine:
         )
         return "" if output == "healthy" else f"health check failed: {output[-200:]}"
 
+    def health_status(self) -> str:
+        """Return the engine's verdict, such as `unhealthy`, without running a check.
+
+        It is `none` for a container without a health check, and empty if unknown.
+        """
+        template = (
+            "{{if .Config.Healthcheck}}{{.State.Health.Status}}{{else}}none{{end}}"
+        )
+        words = ("container", "inspect", "--format", template, self.name)
+        try:
+            status, output = self.execute(*words, seconds=self._time_share(0.25))
+        except Failed:  # The container does not depend on its engine.
+            return ""
+        return "" if status else output.rpartition("\n")[2]
+
     def run(self, words: "Sequence[str]", environment: "Mapping[str, str]") -> None:
         """Create and start the container; raises Failed.
 

@@ -15,6 +15,7 @@ import signal
 
 from clusterd.ocf.background import in_background
 from clusterd.ocf.call import Call
+from clusterd.ocf.connection import is_answered_unix
 from clusterd.ocf.faults import (
     BadArguments,
     Failed,
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from typing import NoReturn
 
 JOURNAL = "journal"
+_JOURNAL_SOCKET = "/run/systemd/journal/stdout"
 _INHERITED = ("LC_ALL", "LANG", "TZ", "LD_LIBRARY_PATH")
 _UNLIMITED = ("unlimited", "infinity")
 
@@ -111,6 +113,11 @@ def launch(call: Call, what: Launch) -> Process:
         forget(call)
         raise _parse_failure(failure)
     return process
+
+
+def has_journal() -> bool:
+    """Return whether the systemd journal accepts a process's output."""
+    return is_answered_unix(_JOURNAL_SOCKET, 1.0)
 
 
 def make_folder(path: str, user: str) -> None:
@@ -242,7 +249,7 @@ def _open_log(log: str, name: str) -> int:
     if log != JOURNAL:
         return open_file(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
     stream = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
-    stream.connect("/run/systemd/journal/stdout")
+    stream.connect(_JOURNAL_SOCKET)
     # Header: identifier, no unit, priority `info` unless a line has a `<3>` prefix, no
     # forwarding. Source: sd_journal_stream_fd(3).
     stream.sendall(f"{name}\n\n6\n1\n0\n0\n0\n".encode())

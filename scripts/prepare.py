@@ -43,6 +43,7 @@ SERVICES = {
     "/usr/lib/ocf/resource.d/heartbeat/redis": "resource-agents",
     "/usr/sbin/mariadbd": "mariadb-server",
     "/usr/sbin/rabbitmq-server": "rabbitmq-server",
+    "/usr/lib/python3/dist-packages/pika": "python3-pika",
     "/usr/bin/curl": "curl",
     "/usr/bin/spin": "spin",
     "/usr/bin/gcc": "gcc",

@@ -22,6 +22,11 @@ class Strikes:
         self._level = call.check_level
         self._is_check = call.action == "monitor"
 
+    @property
+    def has_any(self) -> bool:
+        """Whether the last check of some level has failed."""
+        return bool(self._counts())
+
     def clear(self) -> None:
         """Reset the count after a passed check, a start or a stop."""
         counts = self._counts() if self._is_check else {}

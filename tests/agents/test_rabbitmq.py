@@ -3,10 +3,12 @@
 import os
 import shutil
 import signal
+import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -15,12 +17,15 @@ import pytest
 from clusterd.ocf.process import identify
 from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
+from tests.agents.certificates import certificate
 from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
 from tests.agents.test_conformance import judged
 
 PROGRAMS = Path(os.environ.get("RABBITMQ_PROGRAMS", "/usr/lib/rabbitmq/bin"))
 """The directory of the RabbitMQ version under test."""
+CLIENT = ("/usr/bin/python3", str(Path(__file__).with_name("amqp_client.py")))
+CONFIG = "default_user = app\ndefault_pass = CHANGE-ME\n"
 TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 pytestmark = [
@@ -30,6 +35,10 @@ pytestmark = [
     pytest.mark.skipif(
         not (PROGRAMS / "rabbitmq-server").exists(),
         reason="rabbitmq-server is not installed",
+    ),
+    pytest.mark.skipif(
+        not Path("/usr/lib/python3/dist-packages/pika").exists(),
+        reason="python3-pika is not installed",
     ),
 ]
 
@@ -45,7 +54,7 @@ def nodes(request: pytest.FixtureRequest) -> Iterator[list[Resource]]:
         folder = Path(made)
         folder.chmod(0o755)
         config = folder / "rabbitmq.conf"
-        config.write_text("net_ticktime = 5\n")
+        config.write_text(CONFIG)
         board = Cluster(folder)
         described = [
             Resource(
@@ -97,8 +106,8 @@ wait = partial(wait_until, timeout=120, interval=0.2)
 
 
 def examine(node: Resource) -> Outcome:
-    """Run a level 10 monitor, which must use RPC and not `rabbitmqctl`."""
-    outcome = node.run("monitor", interval=20, level=10, timeout=60)
+    """Run the default monitor, which must use RPC and not `rabbitmqctl`."""
+    outcome = node.run("monitor", interval=10, timeout=30)
     assert "using rabbitmqctl" not in outcome.stderr
     return outcome
 
@@ -111,6 +120,56 @@ def name(node: Resource) -> str:
 def rabbitmqctl(node: Resource, *words: str) -> Outcome:
     """Run `rabbitmqctl` against the node."""
     return ctl(node, "rabbitmqctl", "-q", "--longnames", "-n", name(node), *words)
+
+
+def client(node: Resource, action: str, *words: str) -> list[str]:
+    """Run the AMQP client on that machine; return the numbers that it prints."""
+    command = [*node.inside, *CLIENT, action, "127.0.0.1", *words]
+    return execute(command, {}, timeout=TIMEOUT).stdout.split()
+
+
+def configure(node: Resource, text: str) -> None:
+    """Add to the configuration file that all nodes share."""
+    Path(node.parameters["config"]).write_text(CONFIG + text)
+
+
+def with_variables(node: Resource, text: str) -> Resource:
+    """Give a node of Debian's RabbitMQ this `rabbitmq-env.conf`."""
+    etc = node.directory.parents[1] / "etc"
+    etc.mkdir()
+    (etc / "rabbitmq-env.conf").write_text(text)
+    mount = f'mount --bind {etc} /etc/rabbitmq && exec "$@"'
+    inside = (*node.inside, "unshare", "--mount", "sh", "-c", mount, "sh")
+    return replace(node, inside=inside)
+
+
+def await_code(node: Resource, code: int, reason: str = "") -> None:
+    """Repeat the monitor until it has that result."""
+
+    def has_result() -> bool:
+        outcome = examine(node)
+        return outcome.code == code and reason in outcome.reason
+
+    wait(f"exit code {code} with `{reason}`", has_result)
+
+
+def cut(node: Resource, others: Sequence[Resource]) -> None:
+    """Separate a node from the others, without waiting for Erlang's tick."""
+    for there in others:
+        away = ("blackhole", name(there).partition("@")[2])
+        assert ctl(node, "ip", "route", "add", *away).code == 0
+    for there in others:
+        rabbitmqctl(there, "eval", f"erlang:disconnect_node('{name(node)}').")
+    rabbitmqctl(node, "eval", "[erlang:disconnect_node(N) || N <- nodes()].")
+
+
+def reconnect(node: Resource) -> None:
+    assert ctl(node, "ip", "route", "flush", "type", "blackhole").code == 0
+
+
+def uses_khepri(node: Resource) -> bool:
+    flag = "rabbit_feature_flags:is_enabled(khepri_db)."
+    return rabbitmqctl(node, "eval", flag).stdout.strip() == "true"
 
 
 def start_all(nodes: Sequence[Resource]) -> None:
@@ -136,12 +195,280 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     assert "shop" in rabbitmqctl(second, "list_users").stdout
     assert examine(second).code == 0
     rabbitmqctl(second, "set_vm_memory_high_watermark", "absolute", "1MB")
-    wait("an alarm", lambda: "memory on" in examine(second).reason)
-    assert examine(second).code == 190
+    await_code(second, 190, "not serving: an alarm blocks clients: memory on")
     assert second.run("start").code == 0, "it runs"
     for each in (first, second, second):
         assert each.run("stop", timeout=60).code == 0
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
+
+
+def test_empty_directory_gives_up_no_queue(nodes: list[Resource]) -> None:
+    first, second = nodes
+    start_all(nodes)
+    assert client(second, "publish", "orders", "classic", "3", "60") == ["0", "1", "2"]
+    columns = {"broker=running", "cluster=2 of 2", "connections=0", "queues=1"}
+    wait("the columns", lambda: columns <= {*second.run("report").stdout.splitlines()})
+    assert second.run("stop", timeout=120).code == 0
+
+    unmounted = second.having(datadir=second.parameters["datadir"] + "-empty")
+    refused = unmounted.run("start", timeout=TIMEOUT)
+
+    assert refused.code == 2, refused.stderr
+    assert "queues need this node's data: orders in /." in refused.reason
+    assert unmounted.run("stop").code == 0
+    assert second.run("start", timeout=TIMEOUT).code == 0
+    assert client(first, "consume", "orders") == ["0", "1", "2"]
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+def test_validation_says_why_a_node_cannot_start(nodes: list[Resource]) -> None:
+    (node,) = nodes
+
+    def validate(**changes: str) -> tuple[int | None, str]:
+        outcome = node.having(**changes).run("validate-all", level=10, timeout=120)
+        return outcome.code, outcome.reason
+
+    assert validate() == (0, "")
+    assert validate(user="no-such-user")[0] == 2
+    assert validate(programs="/nowhere")[0] == 5
+    configure(node, "net_tiktime = 5\n")
+    code, reason = validate()
+    assert (code, "net_tiktime" in reason) == (2, True), reason
+    directory = Path(node.parameters["datadir"], "mnesia", name(node))
+    directory.mkdir(parents=True)
+    assert validate() == (2, f"user `rabbitmq` cannot write to {directory}")
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_monitor_fails_a_node_that_a_restart_repairs(nodes: list[Resource]) -> None:
+    (node,) = nodes
+    vhost = "element(2, hd(supervisor:which_children(Sup)))"
+    stop_vhost = (
+        f"Sup = rabbit_vhost_sup_sup, supervisor:terminate_child(Sup, {vhost})."
+    )
+    faults = {
+        "stopped virtual hosts: /": stop_vhost,
+        "application is not running": "rabbit:stop().",
+        "no AMQP listener": "rabbit_networking:stop_tcp_listener(5672).",
+    }
+    for reason, fault in faults.items():
+        start_all(nodes)
+        assert examine(node).code == 0
+        assert rabbitmqctl(node, "eval", fault).code == 0
+        await_code(node, 1, reason)
+        assert node.run("stop", timeout=120).code == 0
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_virtual_host_that_cannot_start_causes_no_restart(
+    nodes: list[Resource],
+) -> None:
+    (node,) = nodes
+    start_all(nodes)
+    assert node.run("stop", timeout=120).code == 0
+    for store in Path(node.parameters["datadir"]).glob("**/msg_store_persistent"):
+        shutil.rmtree(store)
+        store.touch()
+
+    start_all(nodes)
+
+    outcomes = [examine(node) for _ in range(4)]
+    assert [each.code for each in outcomes] == [190] * 4
+    assert outcomes[-1].reason.startswith("not serving: stopped virtual hosts: /")
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_failed_node_that_cannot_shut_down_is_killed(nodes: list[Resource]) -> None:
+    node = nodes[0].having(stop_timeout="1h")
+    start_all([node])
+    ignores_term = (
+        "rabbit_networking:stop_tcp_listener(5672), os:set_signal(sigterm, ignore)."
+    )
+    assert rabbitmqctl(node, "eval", ignores_term).code == 0
+    await_code(node, 1)
+
+    with ThreadPoolExecutor() as pool:
+        stop = pool.submit(node.run, "stop", timeout=3600)
+        try:
+            wait("the end of the stop", stop.done)
+        finally:
+            crash(node)
+
+    assert (stop.result().code, "killing" in stop.result().stderr) == (0, True)
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_agent_follows_the_settings_of_rabbitmq(nodes: list[Resource]) -> None:
+    (node,) = nodes
+    home = Path(node.parameters["datadir"]).parents[1]
+    variables = (
+        f"MNESIA_DIR={home}/disk/data\nLOG_BASE={home}/logs\nERL_EPMD_PORT=4370\n"
+    )
+    node = with_variables(node, variables).having(log_folder="")
+    configure(node, "listeners.tcp.default = 192.0.2.1:5673\n")
+
+    try:
+        start_all([node])
+        assert examine(node).code == 0
+        assert (home / "disk/data/cluster_nodes.config").exists()
+        assert (home / f"logs/{name(node)}.log").exists()
+        assert node.run("stop", timeout=120).code == 0
+        assert node.run("force-boot", timeout=60).code == 0, "it finds the data"
+    finally:
+        crash(node)
+        ctl(node, "epmd", "-port", "4370", "-kill")
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_monitor_sees_an_alarm_with_tls_between_the_nodes(
+    nodes: list[Resource],
+) -> None:
+    pem = nodes[0].directory.parents[1] / "node.pem"
+    certificate(pem, days=1)
+    pem.chmod(0o644)
+    tls = (
+        f"-proto_dist inet_tls -ssl_dist_opt server_certfile {pem}"
+        " -ssl_dist_opt client_verify verify_none"
+    )
+    variables = f'SERVER_ADDITIONAL_ERL_ARGS="{tls}"\nCTL_ERL_ARGS="{tls}"\n'
+    node = with_variables(nodes[0], variables)
+    start_all([node])
+    healthy = node.run("monitor", interval=10, timeout=120)
+
+    rabbitmqctl(node, "set_vm_memory_high_watermark", "absolute", "1MB")
+
+    assert (healthy.code, "using rabbitmqctl" in healthy.stderr) == (0, True)
+    wait("an alarm", lambda: "memory on" in node.run("monitor", interval=10).reason)
+
+
+@pytest.mark.long
+def test_operator_can_give_up_the_queues_of_a_lost_disk(nodes: list[Resource]) -> None:
+    first, second = nodes
+    start_all(nodes)
+    if uses_khepri(first):
+        pytest.skip("needs RabbitMQ with Mnesia")  # One of two is no majority.
+    for kind in ("classic", "quorum"):
+        assert client(second, "publish", kind, kind, "1", "60") == ["0"]
+    assert second.run("stop", timeout=120).code == 0
+    shutil.rmtree(second.parameters["datadir"])
+    assert "classic in /, quorum in /." in second.run("start", timeout=TIMEOUT).reason
+
+    assert rabbitmqctl(first, "forget_cluster_node", name(second)).code == 0
+
+    assert second.run("start", timeout=TIMEOUT).code == 0
+    assert client(second, "publish", "classic", "classic", "1", "60") == ["0"]
+
+
+@pytest.mark.long
+def test_nodes_with_unrelated_data_are_not_taken_for_one_cluster(
+    nodes: list[Resource],
+) -> None:
+    first, second = nodes
+    start_all(
+        [first.having(members="n1=192.0.2.1"), second.having(members="n2=192.0.2.2")]
+    )
+
+    await_code(second, 190, "not serving: this node is not in one RabbitMQ cluster")
+    assert second.run("stop", timeout=120).code == 0
+    refused = second.run("start", timeout=TIMEOUT)
+
+    assert (refused.code, "does not belong" in refused.reason) == (2, True)
+    assert second.run("stop").code == 0
+    shutil.rmtree(Path(second.parameters["datadir"], "mnesia"))
+    assert second.run("start", timeout=TIMEOUT).code == 0
+    assert [examine(each).code for each in nodes] == [0, 0]
+
+
+@pytest.mark.parametrize("nodes", [3], indirect=True)
+@pytest.mark.parametrize("setting", ["", "ignore"])
+@pytest.mark.long
+def test_default_handling_of_partitions_yields_to_the_configuration(
+    nodes: list[Resource], setting: str
+) -> None:
+    configure(nodes[0], setting and f"cluster_partition_handling = {setting}\n")
+    start_all(nodes)
+
+    ask = "application:get_env(rabbit, cluster_partition_handling)."
+    handling = rabbitmqctl(nodes[0], "eval", ask).stdout
+
+    assert (setting or "pause_minority") in handling
+
+
+@pytest.mark.parametrize("nodes", [3], indirect=True)
+@pytest.mark.long
+def test_last_of_three_nodes_is_not_serving_until_another_returns(
+    nodes: list[Resource],
+) -> None:
+    first, second, last = nodes
+    start_all(nodes)
+    for each in (first, second):
+        assert each.run("stop", timeout=120).code == 0
+
+    await_code(last, 190, "not serving: ")
+    assert [examine(last).code for _ in range(3)] == [190] * 3
+
+    start_all([first])
+    await_code(last, 0)
+    if not uses_khepri(last):  # A restart lets it serve alone.
+        assert first.run("stop", timeout=120).code == 0
+        await_code(last, 190, "not serving: RabbitMQ has paused")
+        assert last.run("stop", timeout=120).code == 0
+        start_all([last])
+        assert client(last, "publish", "orders", "classic", "1", "60") == ["0"]
+
+
+@pytest.mark.long
+def test_node_without_a_list_of_partitions_is_healthy_and_is_drained(
+    nodes: list[Resource],
+) -> None:
+    """In RabbitMQ 4.3, `rabbit_node_monitor:partitions` fails because it is gone."""
+    first, _ = nodes
+    start_all(nodes)
+    assert rabbitmqctl(first, "eval", "unregister(rabbit_node_monitor).").code == 0
+
+    assert [examine(first).code for _ in range(2)] == [0, 0]
+    stopped = first.run("stop", timeout=120)
+
+    assert (stopped.code, "without draining" in stopped.stderr) == (0, False)
+    log = Path(first.parameters["log_folder"], "rabbit@192.0.2.1.log")
+    assert "maintenance (drain) mode" in log.read_text()
+
+
+@pytest.mark.long
+def test_busy_cluster_is_not_reported_as_sick(nodes: list[Resource]) -> None:
+    start_all(nodes)
+    publishers = [
+        subprocess.Popen(
+            [
+                *node.inside,
+                *CLIENT,
+                "publish",
+                "127.0.0.1",
+                kind,
+                kind,
+                "9999999",
+                "90",
+            ],
+            stdout=subprocess.DEVNULL,
+        )
+        for node in nodes * (os.cpu_count() or 1)
+        for kind in ("classic", "quorum")
+    ]
+    spinning = ["timeout", "90", "sh", "-c", "while :; do :; done"]
+    spinners = [subprocess.Popen(spinning) for _ in range(os.cpu_count() or 1)]
+    outcomes = []
+    while any(each.poll() is None for each in publishers):
+        outcomes += [examine(each) for each in nodes]
+    for each in spinners:
+        each.wait()
+
+    assert {each.returncode for each in publishers} == {-signal.SIGALRM}
+    assert {(each.code, each.reason) for each in outcomes} == {(0, "")}
 
 
 @pytest.mark.long
@@ -150,14 +477,10 @@ def test_minority_partition_fails_and_rejoins(
 ) -> None:
     first, second = nodes
     start_all(nodes)
-    away = ("blackhole", "192.0.2.2")
-    assert ctl(first, "ip", "route", "add", *away).code == 0
-    for here, there in (nodes, reversed(nodes)):
-        rabbitmqctl(here, "eval", f"erlang:disconnect_node('{name(there)}').")
-    ask = "rabbit_nodes:all_running()."
-    for here, there in (nodes, reversed(nodes)):
-        wait("two", lambda: name(there) not in rabbitmqctl(here, "eval", ask).stdout)  # noqa: B023  # Asked at once.
-    assert ctl(first, "ip", "route", "del", *away).code == 0
+    if uses_khepri(first):
+        pytest.skip("needs RabbitMQ with Mnesia")
+    cut(first, [second])
+    reconnect(first)
 
     wait("news of the split", lambda: "network partition" in examine(first).reason)
     wait("failures in a row", lambda: examine(second).code == 1)
@@ -192,13 +515,14 @@ def test_start_without_the_last_stopped_node_needs_force_boot(
 def test_khepri_without_a_majority_is_reported(nodes: list[Resource]) -> None:
     leader, follower = nodes  # A surviving leader could still remove the other node.
     start_all(nodes)
-    flag = "rabbit_feature_flags:is_enabled(khepri_db)."
-    if rabbitmqctl(leader, "eval", flag).stdout.strip() != "true":
+    if not uses_khepri(leader):
         pytest.skip("needs RabbitMQ 4 with the khepri_db feature flag")
     assert examine(follower).code == 0
 
     crash(leader)
-    wait("a minority", lambda: "no majority" in examine(follower).reason)
+    await_code(
+        follower, 190, "not serving: the metadata store (Khepri) has no majority"
+    )
     kept = follower.having(members="n2=192.0.2.2").run("reload-agent", timeout=20)
     crash(follower)
     follower.run("stop")

@@ -34,11 +34,23 @@ class StartPlan:
 
 
 class Health:
-    """A running node's view of its cluster.
+    """A node's view of itself and of its cluster.
 
     `running` lists the running nodes, including itself. `split_from` lists the nodes
     that it is partitioned from.
     """
+
+    is_running: bool = True
+    """Whether the `rabbit` application runs. If not, only `is_paused` is known."""
+    is_paused: bool = False
+    """Whether RabbitMQ has stopped the application because of a partition."""
+    uses_khepri: bool = False
+    members: "Sequence[str]" = ()
+    other_sides: "Sequence[Sequence[str]] | None" = None
+    """`running` as seen by each node of `split_from` that responds."""
+    stopped_vhosts: "Sequence[str]" = ()
+    amqp_listeners: "Sequence[tuple[str, str, int]]" = ()
+    """The protocol, address and port of each; those without TLS come first."""
 
     def __init__(
         self,
@@ -59,7 +71,8 @@ def plan_start(
 
     `has_lost` means that its data lists nodes that are no longer members. They may have
     stopped last, and RabbitMQ would wait for them. So one node must forget them first,
-    after all members have reported.
+    after all members have reported. It is also set if the data is that of a node
+    without a cluster, because only one such node may start.
     """
     serving = [each for each in members if reports.get(each) == SERVING]
     is_blank = reports.get(here) == BLANK
@@ -92,32 +105,37 @@ def parse_cluster(text: str) -> list[str]:
 
 
 def parse_status(status: str, here: str) -> Health:
-    """Parse `cluster_status --formatter json`. Raises Failed if it is invalid."""
-    import json  # noqa: PLC0415  # 5 ms; only if the direct RPC fails.
+    """Parse the JSON of `expressions.HEALTH` or `cluster_status`. Raises Failed."""
+    import json  # noqa: PLC0415  # 5 ms; only for a running node.
 
     try:
         fields = json.loads(status)
-        return Health(
+        health = Health(
             alarms=[
                 f"{each['resource']} on {each['node']}" for each in fields["alarms"]
             ],
             running=fields["running_nodes"],
-            split_from=fields["partitions"].get(here, ()),
+            split_from=fields.get("partitions", {}).get(here, ()),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
-        raise Failed(
-            f"cannot parse the output of `rabbitmqctl cluster_status`: {status[-200:]}"
-        ) from None
+        raise Failed(f"cannot parse the status of {here}: {status[-200:]}") from None
+    for name in fields.keys() & Health.__annotations__.keys():
+        setattr(health, name, fields[name])
+    return health
 
 
 def is_minority_partition(health: Health, names: "Sequence[str]") -> bool:
-    """Return whether this node is on the smaller side of a partition.
+    """Return whether a partition has a larger side than that of this node.
 
-    In a tie, the side without the first of `names` (all members' nodes) loses. A
-    restart rejoins those nodes to the other side.
+    In a tie, the side with the earliest of `names` (all members' nodes) wins. A restart
+    rejoins the other nodes to it.
     """
-    here, there = len(health.running), len(health.split_from)
-    return here < there or (here == there > 0 and names[0] not in health.running)
+
+    def rank(side: "Sequence[str]") -> tuple[int, list[bool]]:
+        return len(side), [each in side for each in names]
+
+    others = [health.split_from] if health.other_sides is None else health.other_sides
+    return any(rank(each) > rank(health.running) for each in others)
 
 
 def describe_lost_majority(health: Health, cluster: "Sequence[str]") -> str:

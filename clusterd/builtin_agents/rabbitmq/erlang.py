@@ -30,6 +30,8 @@ _PORT_REQUEST, _PORT_RESPONSE = b"z", b"w\0"
 # identities.
 _FLAGS = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34))
 _SEND_TO_NAME, _PLAIN = 6, b"p"
+_PAIR = VERSION + b"h\2"
+"""The start of a message that is a tuple of two elements."""
 
 
 class ErlangError(OSError):
@@ -43,11 +45,13 @@ class ErlangNode:
     cookie is wrong.
     """
 
-    def __init__(self, name: str, *, cookie: str, seconds: float) -> None:
+    def __init__(
+        self, name: str, *, cookie: str, seconds: float, epmd_port: int = EPMD_PORT
+    ) -> None:
         self._until = time.monotonic() + seconds
         host = name.partition("@")[2]
         self._local_name = f"clusterd{os.getpid()}@{host}"
-        self._socket = connect(host, self._look_up_port(name), self._until)
+        self._socket = connect(host, self._look_up_port(name, epmd_port), self._until)
         try:
             self._handshake(cookie)
         except BaseException:
@@ -68,6 +72,25 @@ class ErlangNode:
         Arguments may be strings (sent as atoms), integers, lists and tuples. Raises
         ErlangError if the function does not exist or fails.
         """
+        try:
+            result = decode(self._call(module, function, *arguments))[0]
+        except ValueError as error:
+            raise ErlangError(f"{module}:{function}: {error}") from None
+        return _check_result(result)
+
+    def evaluate(self, expression: str) -> object:
+        """Evaluate Erlang source text on the node; raises ErlangError if it fails."""
+        # The function keeps the expression's variables out of the response.
+        source = f"(fun() -> {expression} end)().".encode()
+        scanned = self._call("erl_scan", "string", source)
+        tokens = self._call("erlang", "element", 2, scanned)
+        parsed = self._call("erl_parse", "parse_exprs", tokens)
+        forms = self._call("erlang", "element", 2, parsed)
+        result = self.call("erl_eval", "exprs", forms, [])
+        return result[1] if isinstance(result, tuple) else result
+
+    def _call(self, module: str, function: str, *arguments: object) -> Opaque:
+        """Call a remote function, and return its result without decoding it."""
         here = encode(self._local_name)
         own = Opaque(b"X" + here + _uint32(1) + _uint32(0) + _uint32(1))
         mark = Opaque(b"Z\0\1" + here + _uint32(1) + _uint32(1))
@@ -82,15 +105,14 @@ class ErlangNode:
                 continue
             try:
                 _, at = decode(data, 2)
-                reply = decode(data, at + 1)[0] if at < len(data) else None
+                if data[at:].startswith(_PAIR):  # The mark and the result.
+                    return Opaque(data[decode(data, at + len(_PAIR))[1] :])
             except ValueError as error:
                 raise ErlangError(f"{module}:{function}: {error}") from None
-            if isinstance(reply, tuple):
-                return _check_result(reply[-1])
 
-    def _look_up_port(self, name: str) -> int:
+    def _look_up_port(self, name: str, epmd_port: int) -> int:
         alive, _, host = name.partition("@")
-        self._socket = connect(host, EPMD_PORT, self._until)
+        self._socket = connect(host, epmd_port, self._until)
         try:
             self._send(_PORT_REQUEST + alive.encode(), 2)
             response = self._read_exactly(2)

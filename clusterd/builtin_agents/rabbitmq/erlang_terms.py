@@ -13,7 +13,7 @@ Source: https://www.erlang.org/doc/apps/erts/erl_ext_dist.html.
 VERSION = b"\x83"
 """The version byte that precedes a top-level term."""
 _ATOM, _SMALL_INTEGER, _INTEGER = 119, 97, 98
-_TUPLE, _NIL, _LIST = 104, 106, 108
+_TUPLE, _NIL, _STRING, _LIST = 104, 106, 107, 108
 _TEXTS = {119: 1, 118: 2, 115: 1, 100: 2, 109: 4}
 """Width in bytes of the length field, by atom or binary tag."""
 _HEADS = {104: 1, 105: 4, 108: 4, 116: 4}
@@ -29,9 +29,11 @@ class Opaque(bytes):
 
 
 def encode(term: object) -> bytes:
-    """Encode strings (as atoms), integers, tuples and lists."""
+    """Encode text (as an atom), bytes (as a string), integers, tuples and lists."""
     if isinstance(term, Opaque):
         return bytes(term)
+    if isinstance(term, bytes):
+        return bytes([_STRING]) + len(term).to_bytes(2, "big") + term
     if isinstance(term, str):
         name = term.encode()
         return bytes([_ATOM, len(name)]) + name
@@ -90,7 +92,7 @@ def _compound(data: bytes, at: int, kind: int) -> tuple[object, int]:
 
 def _decode_other(data: bytes, at: int, kind: int) -> tuple[object, int]:
     start = at - 1
-    if kind == 107:  # A list of bytes.
+    if kind == _STRING:  # A list of bytes.
         size, at = _number(data, at, 2)
         return list(data[at : at + size]), at + size
     if kind == 110:  # A number beyond 32 bits.

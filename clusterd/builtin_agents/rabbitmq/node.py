@@ -1,24 +1,25 @@
 """Query and control the local RabbitMQ node through Erlang RPC and `rabbitmqctl`."""
 
-# ruff: noqa: PTH110, PTH112, PTH116
+# ruff: noqa: PTH110, PTH112, PTH116, PTH208
 # pathlib would cost every monitor 9 ms.
 import os
 
+from clusterd.builtin_agents.rabbitmq import expressions
 from clusterd.builtin_agents.rabbitmq.clustering import (
     Health,
     parse_cluster,
     parse_status,
 )
-from clusterd.builtin_agents.rabbitmq.erlang import ErlangError, ErlangNode
+from clusterd.builtin_agents.rabbitmq.erlang import EPMD_PORT, ErlangError, ErlangNode
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import Failed
+from clusterd.ocf.faults import BadArguments, Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.process import read_text, remove
 from clusterd.ocf.safe_files import rename_entry, replace_file
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Mapping, Sequence
 
     from clusterd.ocf.command import Result
 
@@ -31,35 +32,50 @@ class RabbitNode:
 
     `programs` is the directory of RabbitMQ's tools. They run as `user`, not as root,
     because they read and write files in `datadir`, which that account controls.
+    `variables` are those of `Installation.variables`; they can put the data elsewhere.
     """
 
     def __init__(
-        self, call: Call, name: str, *, datadir: str, programs: str, user: str = ""
+        self,
+        call: Call,
+        name: str,
+        *,
+        datadir: str,
+        programs: str,
+        user: str = "",
+        variables: "Mapping[str, str] | None" = None,
     ) -> None:
+        variables = variables or {}
+        base = variables.get("MNESIA_BASE", f"{datadir}/mnesia")
         self._user = user
         self._call = call
         self.name = name
-        self.directory = f"{datadir}/mnesia/{name}"
+        self.directory = variables.get("MNESIA_DIR", f"{base}/{name}").rstrip("/")
         self._joining = f"{self.directory}.joining"
         self._cookie = f"{datadir}/.erlang.cookie"
+        self._epmd_port = int(variables.get("ERL_EPMD_PORT", EPMD_PORT))
         self._programs = programs
+        self._feature_flags = f"{base}/{name}-feature_flags"
         self.environment = {
             "HOME": datadir,
             "RABBITMQ_NODENAME": name,
             "RABBITMQ_USE_LONGNAME": "true" if "." in name else "false",
-            "RABBITMQ_MNESIA_BASE": f"{datadir}/mnesia",
+            "RABBITMQ_MNESIA_BASE": base,
             "LC_ALL": "C.UTF-8",  # The tools warn about other locales.
         }
 
     @property
     def has_data(self) -> bool:
-        """Whether the node has run before."""
-        return os.path.isdir(self.directory)
+        """Whether the node has run before; an empty mount point does not count."""
+        entries = os.listdir(self.directory) if os.path.isdir(self.directory) else []
+        return any(each != "lost+found" for each in entries)
 
     @property
     def uses_khepri(self) -> bool:
         """Whether the metadata store is Khepri (RabbitMQ 4) instead of Mnesia."""
-        return "khepri_db" in read_text(f"{self.directory}-feature_flags")
+        lacks_mnesia = not os.path.exists(f"{self.directory}/schema.DAT")
+        is_enabled = "khepri_db" in read_text(self._feature_flags)
+        return is_enabled or (lacks_mnesia and self.has_data)
 
     def cluster(self) -> list[str]:
         """Return the nodes of its cluster, including itself; empty if unknown.
@@ -72,15 +88,42 @@ class RabbitNode:
         except OSError:
             return parse_cluster(read_text(f"{self.directory}/cluster_nodes.config"))
 
-    def join(self, others: "Sequence[str]") -> tuple[str, ...]:
-        """Prepare to join one of `others`; return the extra server arguments."""
+    def is_member_of(self, others: "Sequence[str]", *, is_blank: bool) -> bool:
+        """Ask the running nodes `others` whether this node belongs to their cluster.
+
+        Raises Failed if none responds. Raises BadArguments if this node `is_blank` and
+        queues depend on its former data, which may only be unmounted.
+        """
+        import json  # noqa: PLC0415  # Not for monitors.
+
+        answers, problem = [], ""
         for each in others:
-            # This node lost its data; the others would reject it while they list it as
-            # a member.
-            done = self.ctl("forget_cluster_node", self.name, node=each)
-            if done.status == 0:
-                log_warning(f"removed the former {self.name} from the RabbitMQ cluster")
-            if done.status == 0 or "not_a_cluster_node" in done.output:
+            try:
+                question = expressions.membership(self.name)
+                answers.append(json.loads(self._evaluate(question, each)))
+            except (OSError, ValueError) as error:
+                problem = f"cannot ask {each} about its cluster: {error}"
+        if not answers:
+            raise Failed(problem)
+        queues = sorted({name for each in answers for name in each["queues"]})
+        if is_blank and queues:
+            more = f" and {len(queues) - 3} more" if len(queues) > 3 else ""
+            raise BadArguments(
+                f"{self.directory} is empty, but queues need this node's data:"
+                f" {', '.join(queues[:3])}{more}. Mount or restore it; to give them up,"
+                f" run `rabbitmqctl forget_cluster_node {self.name}` on another node"
+            )
+        return any(each["is_member"] for each in answers)
+
+    def join(self, others: "Sequence[str]") -> tuple[str, ...]:
+        """Prepare a blank node to join `others`; return the extra server arguments."""
+        # The others would reject it while they list it as a member.
+        for each in others if self.is_member_of(others, is_blank=True) else ():
+            if self.ctl("forget_cluster_node", self.name, node=each).status == 0:
+                log_warning(
+                    f"removed the former {self.name} from the RabbitMQ cluster:"
+                    f" {self.directory} is empty, and no queue needs its data"
+                )
                 break
         replace_file(self._joining, "")
         log_info(f"joining {', '.join(others)}")
@@ -126,22 +169,22 @@ class RabbitNode:
             remove(self._joining)
 
     def is_running(self) -> bool:
-        """Return whether the `rabbit` application runs; false while it is paused.
-
-        Raises OSError if the RPC fails, for example with TLS between the nodes.
-        """
-        with self._connected() as node:
-            return node.call("rabbit", "is_running") == "true"
+        """Return whether the `rabbit` application runs. Raises OSError."""
+        return self.health().is_running
 
     def health(self) -> Health:
-        """Return the node's alarms and cluster status. Raises Failed."""
+        """Return the node's view of itself and of its cluster. Raises OSError."""
         try:
-            with self._connected() as node:
-                return _health(node)
-        except OSError as error:  # The nodes may use TLS.
-            log_info(f"RPC to {self.name} failed, using rabbitmqctl: {error}")
-        result = self.ctl("cluster_status", "--formatter", "json")
-        return parse_status(result.output, self.name)
+            return parse_status(self._evaluate(expressions.HEALTH), self.name)
+        except Failed as error:
+            raise ErlangError(str(error)) from None
+
+    def columns(self) -> dict[str, str]:
+        """Return the node's columns for `resource show`. Raises OSError."""
+        import json  # noqa: PLC0415  # Only for a running node.
+
+        pairs = json.loads(self._evaluate(expressions.COLUMNS))
+        return {name: str(value) for name, value in pairs}
 
     def drain(self) -> None:
         """Move clients and queue leadership to the other nodes, if there are any.
@@ -149,9 +192,8 @@ class RabbitNode:
         The node accepts no clients until it restarts. A failure is only logged.
         """
         try:
-            with self._connected() as node:
-                if len(_health(node).running) > 1:
-                    node.call("rabbit_maintenance", "drain")
+            if len(self.health().running) > 1:
+                self._evaluate('rabbit_maintenance:drain(), <<"{}">>')
         except OSError as error:
             log_warning(f"stopping RabbitMQ without draining it first: {error}")
 
@@ -162,32 +204,54 @@ class RabbitNode:
         """
         return self._run("rabbitmqctl", node or self.name, *words)
 
-    def _run(self, program: str, node: str, *words: str) -> "Result":
-        """Run a RabbitMQ tool, which takes about 1 s. Raises Failed on timeout."""
+    def _evaluate(self, expression: str, node: str = "") -> str:
+        """Return the JSON that `node`, or else this one, computes. Raises OSError."""
+        try:
+            connection = self._connected(node)
+        except (ErlangError, ConnectionResetError) as error:  # The nodes may use TLS.
+            log_info(f"RPC failed, using rabbitmqctl: {error}")
+        else:
+            with connection:
+                return str(connection.evaluate(expression))
+        printing = f'io:format("~ts~n", [begin {expression} end]).'
+        try:
+            done = self._run(
+                "rabbitmqctl", node or self.name, "eval", printing, share=0.5
+            )
+        except Failed as error:
+            raise TimeoutError(str(error)) from None
+        lines = [
+            each for each in done.output.splitlines() if each.startswith(("{", "[["))
+        ]
+        if done.status or not lines:
+            raise ErlangError(" ".join(done.output.split())[:200])
+        return lines[-1]
+
+    def _run(
+        self, program: str, node: str, *words: str, share: float = 1.0
+    ) -> "Result":
+        """Run a RabbitMQ tool, which takes about 1 s.
+
+        Raises Failed after the `share` of the operation's remaining time.
+        """
         from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
         from clusterd.ocf.launch import owner  # noqa: PLC0415  # As above.
 
         environment = {"PATH": os.environ.get("PATH", ""), **self.environment}
         names = ["--longnames"] if "." in self.name else []
         argv = [f"{self._programs}/{program}", "-q", "-n", node, *names]
-        limit = self._call.remaining(reserve=2.0)
+        limit = share * self._call.remaining(reserve=2.0)
         return run_command(
             [*argv, *words], limit, environment=environment, account=owner(self._user)
         )
 
-    def _connected(self) -> ErlangNode:
-        """Open an RPC connection to the node. Raises OSError."""
+    def _connected(self, node: str = "") -> ErlangNode:
+        """Open an RPC connection to `node`, by default this one. Raises OSError."""
         limit = min(RESPONSE_TIMEOUT, self._call.timeout / 4)
         cookie = read_text(self._cookie).strip()
-        return ErlangNode(self.name, cookie=cookie, seconds=limit)
-
-
-def _health(node: ErlangNode) -> Health:
-    return Health(
-        alarms=list(_alarms(node.call("rabbit_alarm", "get_alarms"))),
-        running=_texts(_list_nodes(node, "list_running", "all_running")),
-        split_from=_texts(node.call("rabbit_node_monitor", "partitions")),
-    )
+        return ErlangNode(
+            node or self.name, cookie=cookie, seconds=limit, epmd_port=self._epmd_port
+        )
 
 
 def _list_nodes(node: ErlangNode, new: str, old: str) -> object:
@@ -196,13 +260,6 @@ def _list_nodes(node: ErlangNode, new: str, old: str) -> object:
         return node.call("rabbit_nodes", new)
     except ErlangError:
         return node.call("rabbit_nodes", old)
-
-
-def _alarms(found: object) -> "Iterator[str]":
-    """Format alarms: `{{resource_limit, memory, Node}, []}` or `{Atom, _}`."""
-    for alarm in found if isinstance(found, list) else ():
-        what = alarm[0] if isinstance(alarm, tuple) else alarm
-        yield f"{what[1]} on {what[2]}" if isinstance(what, tuple) else str(what)
 
 
 def _texts(found: object) -> list[str]:

@@ -1,0 +1,182 @@
+"""Check whether the local RabbitMQ node does its work, and grade what is wrong."""
+
+import time
+
+from clusterd.builtin_agents.rabbitmq.clustering import (
+    Health,
+    describe_health,
+    describe_lost_majority,
+    is_minority_partition,
+)
+from clusterd.builtin_agents.rabbitmq.node import RESPONSE_TIMEOUT, RabbitNode
+from clusterd.ocf.agent import write_file
+from clusterd.ocf.call import Call
+from clusterd.ocf.connection import connect
+from clusterd.ocf.disk import nearly_full
+from clusterd.ocf.faults import IN_PROGRESS, NOT_SERVING
+from clusterd.ocf.process import read_text, remove
+
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator, Sequence
+
+HELLO = b"AMQP\0\0\x09\x01"
+METHOD = b"\x01"
+"""First byte of the broker's response: the type of a method frame."""
+_LOOPBACK = {"0.0.0.0": ("127.0.0.1",), "::": ("127.0.0.1", "::1")}  # noqa: S104  # No bind.
+_PAUSED = (
+    "RabbitMQ has paused this node because of a network partition, or until a majority"
+    " of its nodes runs"
+)
+
+
+class Examination:
+    """One look at a running node.
+
+    `listen` is the listener to test if RabbitMQ names none, or if it `is_fixed`.
+    `health` is None if the node did not respond to the query.
+    """
+
+    def __init__(
+        self, call: Call, node: RabbitNode, listen: str, *, is_fixed: bool
+    ) -> None:
+        self._call = call
+        self._node = node
+        self._listen = listen
+        self._is_fixed = is_fixed
+        self._previous = read_text(call.file("findings")).splitlines()
+        self._findings: list[str] = []
+        self._query_error = ""
+        self.health: Health | None = None
+        try:
+            self.health = node.health()
+        except OSError as error:
+            self._query_error = str(error)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether RabbitMQ has paused the node; it resumes it by itself."""
+        return self.health is not None and self.health.is_paused
+
+    def refusal(self) -> str:
+        """Return why the node accepts no clients; empty if it does."""
+        health, path = self.health, self._call.file("listener")
+        if health is not None and not health.is_running:
+            return (
+                _PAUSED if health.is_paused else "the rabbit application is not running"
+            )
+        listener = f"amqp {self._listen}"
+        if not self._is_fixed and health is None:
+            listener = read_text(path) or listener
+        elif not self._is_fixed and health is not None:
+            if not health.amqp_listeners:
+                return "RabbitMQ has no AMQP listener"
+            listener = "{} {}:{}".format(*health.amqp_listeners[0])
+            if listener != read_text(path):
+                write_file(path, listener)
+        protocol, _, address = listener.partition(" ")
+        if health is None and protocol != "amqp":
+            return f"{self._node.name} does not respond: {self._query_error}"
+        return self._test_listener(address, shakes_hands=health is None)
+
+    def failure(self, names: "Sequence[str]") -> str:
+        """Return a problem that a restart solves, if any. `names` are all nodes."""
+        if self.is_paused:
+            return ""
+        if (problem := self.refusal()) or self.health is None:
+            return problem
+        if is_minority_partition(self.health, names):
+            return describe_health(self.health)
+        # A virtual host is also stopped while it is being added or deleted.
+        stopped = [e for e in self.health.stopped_vhosts if self._lasts(f"vhost {e}")]
+        if restartable := set(stopped) - self._stopped_since_start():
+            return _describe_vhosts(restartable)
+        return ""
+
+    def warnings(self, serving: "Callable[[list[str]], list[str]]") -> "Iterator[str]":
+        """Yield the problems that a restart would not solve.
+
+        `serving` returns the members that serve, but are not among the given nodes.
+        """
+        health = self.health
+        if self.is_paused:
+            yield NOT_SERVING + _PAUSED
+        elif health is None:
+            if self._lasts("no response"):
+                yield (
+                    "RabbitMQ accepts clients, but its state is unknown:"
+                    f" {self._query_error}"
+                )
+        else:
+            yield from self._cluster_warnings(health, serving)
+            if stopped := self._stopped_since_start() & set(health.stopped_vhosts):
+                yield f"{NOT_SERVING}{_describe_vhosts(stopped)}; see RabbitMQ's log"
+        if warning := nearly_full(self._node.directory):
+            yield warning
+
+    def record_start(self) -> None:
+        """Remember the virtual hosts that this start has failed to bring up."""
+        stopped = self.health.stopped_vhosts if self.health is not None else ()
+        write_file(self._call.file("stopped-vhosts"), "\n".join(stopped))
+        remove(self._call.file("findings"))
+
+    def record_findings(self) -> None:
+        """Let the next monitor know what this one has found."""
+        if self._findings != self._previous:
+            write_file(self._call.file("findings"), "\n".join(self._findings))
+
+    def _cluster_warnings(
+        self, health: Health, serving: "Callable[[list[str]], list[str]]"
+    ) -> "Iterator[str]":
+        if health.split_from:
+            yield describe_health(health)
+        if health.alarms:
+            # A burst of messages can raise a memory alarm for a moment.
+            grade = NOT_SERVING if self._lasts("alarm") else IN_PROGRESS
+            yield f"{grade}an alarm blocks clients: {', '.join(health.alarms)}"
+        if health.uses_khepri and (
+            lost := describe_lost_majority(health, health.members)
+        ):
+            yield NOT_SERVING + lost
+        # A node that has just joined may be missing from the earlier response.
+        apart = serving([*health.members]) if health.members else []
+        if apart := [each for each in apart if self._lasts(f"apart {each}")]:
+            is_smaller = len(health.members) <= len(apart)
+            yield (
+                f"{NOT_SERVING if is_smaller else ''}this node is not in one RabbitMQ"
+                f" cluster with {', '.join(apart)}; stop the node whose data you do not"
+                " need, and move its data directory away"
+            )
+
+    def _lasts(self, finding: str) -> bool:
+        """Note a finding, and return whether the previous monitor had it too."""
+        self._findings.append(finding)
+        return finding in self._previous
+
+    def _stopped_since_start(self) -> set[str]:
+        return set(read_text(self._call.file("stopped-vhosts")).splitlines())
+
+    def _test_listener(self, address: str, *, shakes_hands: bool) -> str:
+        """Connect to a listener. An AMQP handshake leaves lines in the node's log."""
+        host, _, port = address.rpartition(":")
+        limit = min(RESPONSE_TIMEOUT, self._call.timeout / 4)
+        until, problem = time.monotonic() + limit, ""
+        for each in _LOOPBACK.get(host, (host.strip("[]"),)):
+            try:
+                connection = connect(each, int(port), until)
+                try:
+                    if shakes_hands:
+                        connection.sendall(HELLO)
+                        if connection.recv(1) != METHOD:
+                            return f"{address} does not speak AMQP 0-9-1"
+                finally:
+                    connection.close()
+            except (OSError, ValueError) as error:
+                problem = problem or f"{each}:{port} does not respond: {error}"
+            else:
+                return ""
+        return problem
+
+
+def _describe_vhosts(names: "Collection[str]") -> str:
+    return f"stopped virtual hosts: {', '.join(sorted(names)[:5])}"

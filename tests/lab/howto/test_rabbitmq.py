@@ -1,0 +1,89 @@
+"""The how-to for RabbitMQ works as printed, and a network cut loses no message."""
+
+import json
+import subprocess
+from functools import partial
+
+import pytest
+
+from scripts.lab.rack import call
+from scripts.lab.waiting import wait_until
+from tests.agents.test_rabbitmq import CLIENT
+from tests.lab.howto.debian_cluster import debian_hosts, form_cluster
+from tests.lab.howto.page import TIMEOUT, follow, scripts, section, shell
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.databases,
+    pytest.mark.usefixtures("systemd"),
+]
+
+wait = partial(wait_until, timeout=TIMEOUT, interval=1.0)
+
+
+def client(enter, action, address, *words):
+    """Run the AMQP client; return the numbers that it prints."""
+    command = [*enter, *CLIENT, action, address, *words]
+    return subprocess.run(
+        command, stdout=subprocess.PIPE, text=True, check=False
+    ).stdout.split()
+
+
+def status(host):
+    return json.loads(shell(host, "clusterctl status -o json || true"))
+
+
+@pytest.mark.parametrize(
+    "is_tuned", [True, pytest.param(False, marks=pytest.mark.long)]
+)
+def test_network_cut_loses_no_confirmed_message(tmp_path, is_tuned):
+    with debian_hosts(tmp_path, ("rabbitmq-server",)) as hosts:
+        n1, n2, n3 = hosts.rack.hosts
+        names = "".join(f"{each.address} {each.name}\n" for each in hosts.rack.hosts)
+        hosts.on_all(f"echo '127.0.0.1 localhost\n{names}' >/etc/hosts")
+        hosts.on_all("rm -rf /var/lib/rabbitmq/mnesia")  # This machine may have some.
+        form_cluster(hosts)
+        call(*hosts.rack.on_switch, "ip", "link", "set", "lo", "up")  # For pika.
+        outside = partial(client, hosts.rack.on_switch)
+        on_n3 = partial(client, n3.nsenter_command())
+
+        def refuses_clients():
+            return not on_n3("publish", n3.address, "before", "classic", "1", "5")
+
+        def network_cut():
+            before = outside("publish", n3.address, "orders", "quorum", "10", "60")
+            assert len(before) == 10
+            assert not refuses_clients()
+            n3.cut_off()
+            wait(
+                "n3 to pause",
+                lambda: (
+                    "Stopping RabbitMQ"
+                    in shell(n3, "cat /var/log/rabbitmq/rabbit@n3.log")
+                ),
+            )
+            assert refuses_clients()
+            assert status(n1)["health"] != "ok"
+            wait(
+                "the majority to serve",
+                lambda: outside(
+                    "publish", n1.address, "meanwhile", "classic", "1", "20"
+                ),
+            )
+            n3.reconnect()
+            wait("n3 to serve", lambda: not refuses_clients())
+            after = outside("publish", n3.address, "after", "classic", "10", "60")
+            wait("no problem", lambda: not status(n1)["problems"])
+
+            assert len(after) == 10
+            assert outside("consume", n1.address, "after") == after
+            assert outside("consume", n2.address, "orders") == before
+            assert outside("consume", n3.address, "meanwhile")
+            assert "rabbitmq failed" not in shell(n1, "clusterctl history")
+
+        installation, rest = section("run-rabbitmq.md").split("\n## Start it\n")
+        for where, script in scripts(installation):
+            hosts.on_all(script, where)
+        if not is_tuned:
+            hosts.on_all("rm /etc/rabbitmq/rabbitmq.conf")
+        follow(rest, hosts.hosts, {"network-cut": network_cut})

@@ -170,6 +170,10 @@ BLOCKED_RESOURCE_FORMAT = 6
 out of the lease, and one that never ran is forgotten when it is removed. Before, it
 caused a reset or a fencing, and time released it."""
 
+PROMOTE_EVIDENCE_FORMAT = 6
+"""A promotion renews the evidence that contradicts `release: process`. Before, only a
+start or a probe had evidence."""
+
 ORDERED_RELEASE_FORMAT = 6
 """After a lost lease, what a stop needs ends after that stop, and its successor waits
 accordingly. Before, the guard removed addresses and killed class `process` first."""

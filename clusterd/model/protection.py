@@ -71,3 +71,13 @@ class Protection:
         """Whether a monitor that succeeds without a known process would be news."""
         is_settled = not self.awaits and self.suspension is Suspension.NONE
         return is_settled and (self.evidence or self.release) is Release.PROCESS
+
+    @property
+    def lacks_process_evidence(self) -> bool:
+        """Whether `release: process` is set, but the node has found class `stop`.
+
+        An agent may start its server only at the promotion, so that is inspected too.
+        """
+        is_settled = not self.awaits and self.suspension is Suspension.NONE
+        is_set = self.is_explicit and self.release is Release.PROCESS
+        return is_settled and is_set and self.evidence is Release.STOP

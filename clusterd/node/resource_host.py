@@ -29,6 +29,7 @@ from clusterd.model.format_changes import (
     FREEZE_FAILURE_FORMAT,
     MONITOR_EVIDENCE_FORMAT,
     OBSERVED_STOPS_FORMAT,
+    PROMOTE_EVIDENCE_FORMAT,
     RECORDED_KILLS_FORMAT,
     REPAIR_REPORT_FORMAT,
     THAW_REPORT_FORMAT,
@@ -437,8 +438,11 @@ class ResourceHost:
         """Tell the runner what to check, by the present configuration and class."""
         state, name = self._state(), history_name(run.instance)
         history = state.status.of(self._name, name)
+        record = None if history is None else history.protection
+        if run.action == "promote" and state.format >= PROMOTE_EVIDENCE_FORMAT:
+            is_wanted = record is not None and record.lacks_process_evidence
+            run = replace(run, inspect=is_wanted)
         if run.recheck:
-            record = None if history is None else history.protection
             is_wanted = record is not None and record.relies_on_known_processes
             run = replace(
                 run, recheck=is_wanted and state.format >= MONITOR_EVIDENCE_FORMAT

@@ -17,6 +17,7 @@ from clusterd.model.exclusive import activating_operation, release_setting
 from clusterd.model.format_changes import (
     BLOCKED_RESOURCE_FORMAT,
     MONITOR_EVIDENCE_FORMAT,
+    PROMOTE_EVIDENCE_FORMAT,
 )
 from clusterd.model.guard_rule import StopStep
 from clusterd.model.membership import MemberState
@@ -164,6 +165,23 @@ def _is_blocked(state: Replicated, history: NodeHistory, record: Protection) -> 
 def _is_changing(history: NodeHistory) -> bool:
     """Tell whether a pending operation may yet bring the resource up, or find it."""
     return any(e.operation not in ("stop", "notify") for e in history.pending)
+
+
+def after_promote(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> NodeHistory:
+    """Apply the evidence of a promotion. The class is explicit, and so stays."""
+    old = history.protection
+    if (
+        state.format < PROMOTE_EVIDENCE_FORMAT
+        or result.operation != "promote"
+        or result.evidence is None
+        or old is None
+        or not old.lacks_process_evidence
+    ):
+        return history
+    new = replace(old, evidence=result.evidence, detail=result.evidence_detail)
+    return replace(history, protection=new)
 
 
 def after_monitor(

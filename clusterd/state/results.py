@@ -32,7 +32,12 @@ from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.state.history import accept, append_history, entry
 from clusterd.state.kills import attribute_to_kill, track_kills
 from clusterd.state.notifications import record_notification
-from clusterd.state.protection import after_monitor, after_result, suspend_if_blocked
+from clusterd.state.protection import (
+    after_monitor,
+    after_promote,
+    after_result,
+    suspend_if_blocked,
+)
 from clusterd.state.reloads import after_reload, is_refused_reload
 from clusterd.state.removed import forget_stopped
 from clusterd.state.replicated import Replicated
@@ -214,7 +219,7 @@ def _apply_result(
             new = replace(new, unpromoted_stop=result.operation_id)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
-            new = suspend_if_blocked(state, new)
+            new = suspend_if_blocked(state, after_promote(state, new, result))
     state = replace(state, status=state.status.with_history(new))
     if result.operation == NOTIFY and (operation := _pending(history, result)):
         state = record_notification(state, new, operation, result)

@@ -16,11 +16,11 @@ from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.reset_rule import reset_rule
-from clusterd.model.resource import Release
+from clusterd.model.resource import Clone, Release
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
-from clusterd.state.activity import is_active
+from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.bans import Bans
 from clusterd.state.documents import (
     ProblemDocument,
@@ -183,8 +183,11 @@ class _View:
             own = document["resource"]
             document["unfreezable"] = own if own in names else abbreviate(names)
         if release is Release.STOP:
-            longest, name = self._longest_stop(member)
-            document["waits_for"] = name if longest > protection.stop_wait else ""
+            longest, slowest = self._longest_stop(member)
+            document["waits_for"] = slowest if longest > protection.stop_wait else ""
+        name = ResourceName(document["resource"])
+        if protection.lacks_process_evidence and self._is_unpromoted(name, member):
+            return  # Its agent may start the server only at the promotion.
         if found is not None and most_cautious(release, found) is not release:
             document["needs"] = found.value
             document["advice"] = (
@@ -193,6 +196,13 @@ class _View:
                 f" but it seems to need `{found.value}`; remove the attribute unless"
                 " running twice is harmless"
             )
+
+    def _is_unpromoted(self, name: ResourceName, member: Member) -> bool:
+        top = self._state.configuration.top_of(name)
+        is_promotable = isinstance(top, Clone) and top.promotable
+        return is_promotable and not is_promoted(
+            self._state.status.of(member.name, name)
+        )
 
     def _find_longest_stop(self, member: Member) -> tuple[float, str]:
         histories = (

@@ -226,6 +226,23 @@ def _wait_for(path):
     return f"until [ -e {path} ]; do sleep 0.01; done"
 
 
+def test_server_that_the_promotion_starts_is_process_and_is_killed(any_node, name):
+    assert any_node.script(name, "start", "true").evidence == "stop"
+
+    assert any_node.script(name, "promote", "setsid sleep 1099 &").evidence == "process"
+    any_node.kill(name)
+    assert any_node.count("sleep 1099") == 0
+
+
+def test_promotion_keeps_the_evidence_of_what_the_start_has_added(node, name):
+    add = "ip address add 192.0.2.177/24 dev eth0"
+    assert node.script(name, "start", add).evidence == "stop"
+
+    assert node.script(name, "promote", DAEMON).evidence == "stop"
+    node.kill(name)
+    node.sh(add.replace("add 192", "del 192"))
+
+
 @pytest.mark.parametrize(
     "script",
     [

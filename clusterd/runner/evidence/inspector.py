@@ -11,7 +11,8 @@ The first rule that applies gives the class:
 - `stop`: nothing was found that the host can enforce.
 
 A later monitor changes `process` to `stop` if it succeeds without a known process, or
-finds that work has moved out of reach.
+finds that work has moved out of reach. An inspected promotion replaces only the
+evidence that nothing was found.
 """
 
 import time
@@ -78,8 +79,14 @@ _NO_KNOWN_PROCESS = Evidence(
     "the monitor succeeds although none of the resource's known processes is left, so"
     " its agent must stop it",
 )
+_NOTHING_FOUND = Evidence(
+    STOP,
+    "the resource has no process to kill and no IP address that is removed"
+    " automatically on quorum loss, so its agent must stop it",
+)
 
 _RUNNING = {
+    "promote": (0,),
     "start": (0, 190),
     "migrate_from": (0, 190),
     "monitor": (0, 8, 190, 191),
@@ -107,6 +114,10 @@ class _Inspection:
     @property
     def is_start(self) -> bool:
         return self.request.argv[-1] == "start"
+
+    @property
+    def is_promote(self) -> bool:
+        return self.request.argv[-1] == "promote"
 
 
 class Inspector:
@@ -202,6 +213,8 @@ class Inspector:
             self._loop.after(_POLL_INTERVAL, again)
             return
         del self._inspections[request.run]
+        if inspection.is_promote:
+            self._store.discard(request.instance, _NOTHING_FOUND, _NO_KNOWN_PROCESS)
         is_process = self._store.release_of(request.instance) == PROCESS
         if is_process and evidence.release == KERNEL:
             evidence = _NO_KNOWN_PROCESS
@@ -260,16 +273,7 @@ class Inspector:
             each.added and each.added.kind == ADDRESS and each.added.is_owned
             for each in _attributed_changes(inspection)
         )
-        return (
-            change
-            or by_processes
-            or self._held_address(request)
-            or Evidence(
-                STOP,
-                "the resource has no process to kill and no IP address that is"
-                " removed automatically on quorum loss, so its agent must stop it",
-            )
-        )
+        return change or by_processes or self._held_address(request) or _NOTHING_FOUND
 
     def _find_processes(
         self, inspection: _Inspection
@@ -318,7 +322,7 @@ class Inspector:
         """
         instance, finder = inspection.request.instance, self._finder
         new = pids_since(inspection.first_pid)
-        if not inspection.is_start:
+        if not inspection.is_start and not inspection.is_promote:
             # What a probe leaves behind is not the service that it found.
             processes = service_processes(known.difference(new))
             if not processes and search:

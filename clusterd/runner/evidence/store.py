@@ -65,6 +65,11 @@ class EvidenceStore:
             draft.replace(file)
         return new
 
+    def discard(self, instance: str, *outdated: Evidence) -> None:
+        """Drop the evidence of an instance if it is one of `outdated`."""
+        if self._known.get(instance) in outdated:
+            self.forget(instance)
+
     def forget(self, instance: str) -> None:
         """Drop the evidence of a stopped instance."""
         if self._known.pop(instance, None) is not None:

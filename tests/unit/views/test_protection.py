@@ -2,16 +2,17 @@
 
 import pytest
 
-from clusterd.model.resource import Release
+from clusterd.model.configuration import Configuration
+from clusterd.model.resource import Clone, Release
 from clusterd.model.status import Hold, HoldKind
-from clusterd.state.command import Admit, Evict, SetHold
+from clusterd.state.command import Admit, Configure, Evict, Finalize, SetHold
 from clusterd.state.local_view import LocalView
 from clusterd.state.protection import with_settings_in_force
 from clusterd.state.vitals import VitalsResponse
 from clusterd.views.health import health_document
 from clusterd.views.protection import protection_documents
 from clusterd.views.status import status_document
-from tests.unit.state.log import DB, N1, N2, N3, admitted
+from tests.unit.state.log import DB, N1, N2, N3, a_primitive, admitted
 from tests.unit.state.protected import configure, finalized, running
 
 
@@ -169,6 +170,32 @@ def test_optimistic_explicit_class_is_pointed_out():
     found = protection(running(Release.STOP, release=Release.PROCESS))
 
     assert "may run twice" in found["advice"]
+
+
+@pytest.mark.parametrize(
+    ("log_format", "evidence", "is_optimistic"),
+    [
+        (6, Release.PROCESS, False),
+        (6, Release.STOP, True),
+        (6, None, True),
+        (5, Release.PROCESS, True),
+    ],
+)
+def test_explicit_class_of_a_promotable_clone_is_judged_after_the_promotion(
+    log_format, evidence, is_optimistic
+):
+    log = admitted(N1, N2, N3)
+    log.accepted(Finalize(format=log_format, version="1"))
+    clone = Clone(name="dbs", child=a_primitive(DB, Release.PROCESS), promotable=True)
+    log.put(Configure(text="", configuration=Configuration(resources=(clone,))))
+    log.probe(DB)
+    log.answer(log.order(N2, "start", DB), evidence=Release.STOP)
+    assert "needs" not in protection(log)
+
+    log.answer(log.order(N2, "promote", DB), evidence=evidence)
+
+    found = protection(log)
+    assert (found["release"], "needs" in found) == ("process", is_optimistic)
 
 
 def test_resource_that_needs_a_missing_fence_device_cannot_fail_over():

@@ -32,6 +32,8 @@ from clusterd.model.names import ResourceName
 from clusterd.model.resource import primitives_of
 
 _ACTIVATES = re.compile(r"^\s*(?:Unit|Service)\s*=\s*(\S+)", re.MULTILINE)
+_PACKAGED_UNITS = {"ocf:clusterd:Galera": "mariadb.service"}
+"""By shipped agent, the distribution's unit for the server that the agent starts."""
 
 
 def exclusive_units(
@@ -59,12 +61,16 @@ def exclusive_units(
 
 
 def enabled_units(configuration: Configuration) -> dict[ResourceName, tuple[str, ...]]:
-    """Return, by exclusive resource, the enabled units that would start it here.
+    """Return, by resource, the enabled units that would start it here.
 
     These are its own unit, its workers, and the sockets, timers and paths that
-    activate either. Reads files only; the links are those of `systemctl enable`.
+    activate either. For a shipped agent, that unit is the one of its server's package.
+    Reads files only; the links are those of `systemctl enable`.
     """
     units = exclusive_units(configuration, only_leased=False)
+    for each in configuration.primitives() if is_systemd_running() else ():
+        if unit := _PACKAGED_UNITS.get(str(each.agent)):
+            units[each.name] = unit
     links = set(_enabling_links()) if units else set()
     starters: dict[str, set[tuple[str, str]]] = {}
     for wanted_by, name in links:

@@ -15,11 +15,14 @@ from clusterd.ocf.process import read_text, remove
 
 
 class Board:
-    """One value per node for this resource; `topic` prefixes the attribute name."""
+    """One value per node for this resource; `topic` prefixes the attribute name.
 
-    def __init__(self, call: Call, topic: str) -> None:
+    Each further board of an agent needs its own `suffix`, that of its state file.
+    """
+
+    def __init__(self, call: Call, topic: str, *, suffix: str = "told") -> None:
         self._name = f"{topic}-{call.instance.partition(':')[0]}"
-        self._path = call.file("told")
+        self._path = call.file(suffix)
         self._is_probe = call.is_probe
 
     @property

@@ -2,16 +2,32 @@
 
 Each member publishes its state in a transient node attribute. The last one to report
 runs the election and gives the winner a promotion score.
+
+A second attribute, which agents before 0.6.0 neither set nor read, has the details
+`history`, `ports`, `uuid` (of a running server) and `fault`. That is `own` or `shared`
+while the server cannot commit, depending on whether its replacement would help.
 """
 
+import os
 import time
 
 from clusterd.builtin_agents.galera.election import (
     BOOTSTRAPPING,
+    KEEP_ONE,
     SERVING,
+    STANDALONE,
     ElectionResult,
     choose_bootstrap_node,
+    parse_position,
 )
+from clusterd.builtin_agents.galera.history import (
+    Bootstrap,
+    describe_divergence,
+    extend,
+    format_history,
+    parse_history,
+)
+from clusterd.builtin_agents.galera.settings import GROUP_PORT
 from clusterd.ocf.board import Board
 from clusterd.ocf.call import Call
 from clusterd.ocf.connection import is_answered
@@ -22,14 +38,37 @@ from clusterd.ocf.promotion import clear_promotion_score, set_promotion_score
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
-PORT = 4567
-"""The default Galera replication port."""
+PORT = GROUP_PORT
+"""The replication port of a member that has published none."""
 SCORE = 100
 """The promotion score of a member that may start its server now."""
 _CONNECT_TIMEOUT = 2.0
 """Timeout in seconds for connecting to another member."""
+
+
+class Report:
+    """What a member has published."""
+
+    def __init__(self, member: Member, state: str, details: str) -> None:
+        self.member = member
+        self.state = state
+        self.position = parse_position(state)
+        fields = _parse_details(details)
+        self.history = parse_history(fields.get("history"))
+        self.uuid = fields.get("uuid", "")
+        self.fault = fields.get("fault", "")
+        ports = fields.get("ports", "").split(",")
+        self.ports = [int(each) for each in ports if each.isdecimal()]
+
+    @property
+    def is_serving(self) -> bool:
+        """Whether its server runs; the attribute alone may be stale."""
+        port = self.member.port or next(iter(self.ports), PORT)
+        return self.state == SERVING and is_answered(
+            self.member.address, port, _CONNECT_TIMEOUT
+        )
 
 
 class Candidate:
@@ -39,6 +78,7 @@ class Candidate:
         self._call = call
         self._members = members
         self._board = Board(call, "galera")
+        self._details = Board(call, "galera_details", suffix="details")
 
     @property
     def local_member(self) -> Member:
@@ -56,6 +96,18 @@ class Candidate:
             set_promotion_score(SCORE)
         self._board.tell(word)
 
+    @property
+    def details(self) -> dict[str, str]:
+        """The details that this node published last."""
+        return _parse_details(self._details.told)
+
+    def publish_details(self, **changes: str | None) -> None:
+        """Change this node's details; None removes one. Raises Failed."""
+        fields = sorted((self.details | changes).items())
+        text = ";".join(f"{k}={value}" for k, value in fields if value is not None)
+        if text:
+            self._details.tell(text)
+
     def withdraw(self) -> None:
         """Delete this node's state and promotion score."""
         try:
@@ -63,18 +115,43 @@ class Candidate:
         except Failed as error:  # The cluster clears a lost node's attributes.
             log_warning(str(error))
         self._board.withdraw()
+        self._details.withdraw()
 
     def has_cluster(self) -> bool:
         """Return whether a primary component exists that this node can join."""
-        return self._is_served(self._board.read())
+        return self._is_served(self._read())
 
-    def update_scores(self) -> str:
-        """Score the node that may be promoted; return why this one must wait."""
-        reports = self._board.read()
+    def serving_peers(self) -> list[Report]:
+        """Return the other members that say that they serve."""
+        return self._serving(self._read())
+
+    def has_healthy_peer(self) -> bool:
+        """Return whether another member could take over this server's clients."""
+        return any(e.fault != "own" and e.is_serving for e in self.serving_peers())
+
+    def cluster_history(self) -> str:
+        """Return the history of the running cluster, or else that of the local data."""
+        history = _cluster_of(self.serving_peers())[1]
+        return format_history(history) or self.details.get("history", "")
+
+    def join_refusal(self) -> str:
+        """Return why the local data must not join the running cluster; else ""."""
+        return _refusal(self._local_report, self.serving_peers())
+
+    def update_scores(self, obstacle: str = "") -> str:
+        """Score the node that may be promoted; return why this one must wait.
+
+        `obstacle` is a local reason not to join a running cluster.
+        """
+        reports = self._read()
         if self._is_served(reports):
-            set_promotion_score(SCORE)
-            return ""
-        result = choose_bootstrap_node([each.name for each in self._members], reports)
+            why = _refusal(self._local_report, self._serving(reports)) or obstacle
+            if why:
+                clear_promotion_score()
+            else:
+                set_promotion_score(SCORE)
+            return why
+        result = self._elect(reports)
         if result.node:
             set_promotion_score(SCORE, node=result.node)
         if result.node == self.local_member.name:
@@ -82,11 +159,14 @@ class Candidate:
         clear_promotion_score()
         return _describe_election(result)
 
-    def claim_bootstrap(self) -> None:
-        """Make sure that only this node bootstraps the cluster. Raises Failed."""
+    def claim_bootstrap(self) -> str:
+        """Make sure that only this node bootstraps the cluster. Raises Failed.
+
+        Returns the history of the new cluster.
+        """
         local, previous = self.local_member.name, self.published_state
-        names = [each.name for each in self._members]
-        result = choose_bootstrap_node(names, self._board.read())
+        reports = self._read()
+        result = self._elect(reports)
         if result.node != local:
             raise Failed(
                 "this node was not elected to bootstrap Galera;"
@@ -102,26 +182,102 @@ class Candidate:
                 )
             time.sleep(0.05)
         claimants = [name for name, word in seen.items() if word == BOOTSTRAPPING]
-        if claimants != [local] or self._is_served(seen):
+        if claimants != [local] or self.has_cluster():
             self.publish(previous)
             raise Failed("another node is bootstrapping Galera at the same time")
         log_info(f"this node is bootstrapping the Galera cluster: {result.why}")
+        return format_history(_history_after_bootstrap(reports[local], reports))
 
     def score_waiting_members(self) -> None:
         """Score the waiting members, so they join before their next monitor."""
-        waiting = self._board.read()
-        for each in self._members:
-            if each.name in waiting:
-                set_promotion_score(SCORE, node=each.name)
+        for name, report in self._read().items():
+            if not _refusal(report, [self._local_report]):
+                set_promotion_score(SCORE, node=name)
 
-    def _is_served(self, reports: "Mapping[str, str]") -> bool:
-        """Return whether another member serves; its attribute alone may be stale."""
-        return any(
-            reports.get(each.name) == SERVING
-            and is_answered(each.address, each.port or PORT, _CONNECT_TIMEOUT)
+    @property
+    def _local_report(self) -> Report:
+        return Report(self.local_member, self.published_state, self._details.told)
+
+    def _read(self) -> dict[str, Report]:
+        """Return the reports by node. Details are published first, and so read last."""
+        states, details = self._board.read(), self._details.read()
+        return {
+            each.name: Report(each, states[each.name], details.get(each.name, ""))
             for each in self._members
-            if each.name != self.local_member.name
-        )
+            if each.name in states
+        }
+
+    def _serving(self, reports: "Mapping[str, Report]") -> list[Report]:
+        local = self.local_member.name
+        return [
+            e for name, e in reports.items() if name != local and e.state == SERVING
+        ]
+
+    def _is_served(self, reports: "Mapping[str, Report]") -> bool:
+        return any(each.is_serving for each in self._serving(reports))
+
+    def _elect(self, reports: "Mapping[str, Report]") -> ElectionResult:
+        """Choose the newest data, unless another member's has diverged from it."""
+        states = {name: each.state for name, each in reports.items()}
+        result = choose_bootstrap_node([each.name for each in self._members], states)
+        chosen = reports.get(result.node)
+        if chosen is None or chosen.position is None:
+            return result
+        uuid, history = chosen.position.uuid, _history_after_bootstrap(chosen, reports)
+        for each in reports.values():
+            if why := _divergence(each, uuid, history):
+                why = f"{result.node} has the highest seqno, but {why}; {KEEP_ONE}"
+                return ElectionResult("", why)
+        return result
+
+
+def _parse_details(text: str) -> dict[str, str]:
+    fields = (each.partition("=") for each in text.split(";"))
+    return {name: value for name, _, value in fields if name}
+
+
+def _cluster_of(serving: "Sequence[Report]") -> tuple[str, list[Bootstrap]]:
+    """Return the UUID and history of the running cluster, as far as they are known."""
+    uuid = next((each.uuid for each in serving if each.uuid), "")
+    return uuid, max((each.history or [] for each in serving), key=len, default=[])
+
+
+def _divergence(report: Report, uuid: str, history: "Sequence[Bootstrap]") -> str:
+    if report.position is None:
+        return ""
+    name, own = report.member.name, report.history
+    return describe_divergence(name, report.position, own, uuid=uuid, history=history)
+
+
+def _refusal(joiner: Report, serving: "Sequence[Report]") -> str:
+    name = joiner.member.name
+    why = _divergence(joiner, *_cluster_of(serving))
+    if joiner.state == STANDALONE:
+        why = f"{name} has databases of a standalone server"
+    return why and (
+        f"{why}; it does not join, because that could lose commits. Stop its instance,"
+        " save what is needed, and empty its data directory"
+    )
+
+
+def _history_after_bootstrap(
+    chosen: Report, reports: "Mapping[str, Report]"
+) -> list[Bootstrap]:
+    """Return the history that the cluster has once `chosen` has bootstrapped it."""
+    if chosen.position is None:
+        return []
+    history = chosen.history
+    if history is None:  # A backup, or an older agent: take that of the newest data.
+        known = [e for e in reports.values() if e.position and e.history is not None]
+        newest = max(known, key=_seqno, default=chosen)
+        history = newest.history or []
+    position = chosen.position
+    new = Bootstrap(os.urandom(3).hex(), position.uuid, position.seqno, reports)
+    return extend(history, new)
+
+
+def _seqno(report: Report) -> int:
+    return report.position.seqno if report.position else -1
 
 
 def _describe_election(result: ElectionResult) -> str:

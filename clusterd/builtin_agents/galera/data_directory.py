@@ -1,6 +1,6 @@
-"""Read a Galera member's replication position from its data directory."""
+"""Read a Galera member's position and history from its data directory."""
 
-# ruff: noqa: PTH112, PTH208
+# ruff: noqa: PTH110, PTH112, PTH116, PTH208
 # pathlib would cost every monitor 9 ms.
 import os
 
@@ -19,7 +19,9 @@ TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_SYSTEM = ("mysql", "performance_schema", "sys", "test", "lost+found")
+_SYSTEM = ("mysql", "performance_schema", "sys", "lost+found")
+_EMPTY_TABLE = 8192
+"""The size in bytes of an Aria data file without rows."""
 
 
 class DataDirectory:
@@ -28,11 +30,57 @@ class DataDirectory:
     def __init__(self, path: str) -> None:
         self.path = path
         self._state_path = f"{path}/grastate.dat"
+        self._history_path = f"{path}/clusterd-history"
+        # A transfer by `mariadb-backup` deletes the files that have another ending.
+        self._join_path = f"{path}/clusterd-sst_in_progress"
 
     @property
     def is_created(self) -> bool:
         """Whether the system tables have been installed."""
         return os.path.isdir(f"{self.path}/mysql")
+
+    @property
+    def was_member(self) -> bool:
+        """Whether a Galera server has run on this directory."""
+        return os.path.exists(self._state_path)
+
+    @property
+    def has_data(self) -> bool:
+        """Whether it has more than the package installs."""
+        return self.was_member or self._has_databases()
+
+    @property
+    def has_plugins(self) -> bool:
+        """Whether `INSTALL SONAME` has been used."""
+        table = f"{self.path}/mysql/plugin.MAD"
+        return os.path.exists(table) and os.stat(table).st_size > _EMPTY_TABLE
+
+    @property
+    def stamp(self) -> str:
+        """A text that changes when the data is replaced. Its first line is the path."""
+        names = ("grastate.dat", "mysql", "ibdata1")
+        paths = filter(os.path.exists, (f"{self.path}/{name}" for name in names))
+        changed = (str(os.stat(path).st_ctime_ns) for path in paths)
+        return "\n".join((self.path, str(self._has_databases()), *changed))
+
+    @property
+    def history(self) -> str | None:
+        """The bootstraps of this data (see `galera.history`); None if not recorded."""
+        is_recorded = os.path.exists(self._history_path)
+        return read_from(self._history_path).strip() if is_recorded else None
+
+    def record_history(self, history: str) -> None:
+        """Store the bootstraps of this data."""
+        if history != self.history:
+            self._write(self._history_path, f"{history}\n")
+
+    def begin_join(self) -> None:
+        """Record that the cluster has all this data, so a transfer may overwrite it."""
+        self._write(self._join_path, "")
+
+    def end_join(self) -> None:
+        """Record that the data may get commits of its own from now on."""
+        remove_file(self._join_path)
 
     def describe(self, recover: "Callable[[], str]") -> str:
         """Return the state to publish: a position, EMPTY or STANDALONE.
@@ -41,8 +89,7 @@ class DataDirectory:
         unless the server shut down cleanly. Raises Failed if the position cannot be
         recovered.
         """
-        state = self._read_state()
-        position = parse_state(state)
+        position = parse_state(read_from(self._state_path))
         if position is None and self.is_created:
             output = recover()
             try:
@@ -52,13 +99,12 @@ class DataDirectory:
                 raise Failed(f"{error} from {self.path}: {why}") from None
         if position is not None:
             return str(position)
-        # A former member has a state file. If it has no position, its data is the
-        # remains of an interrupted state transfer and can be discarded.
-        return STANDALONE if self._has_databases() and not state else EMPTY
+        is_partial_copy = os.path.exists(self._join_path)
+        return STANDALONE if self._has_databases() and not is_partial_copy else EMPTY
 
     def allow_bootstrap(self) -> None:
         """Set `safe_to_bootstrap` after this node has won the election."""
-        state = self._read_state()
+        state = read_from(self._state_path)
         if not state:
             return
         with open(self._state_path, "rb", opener=open_file) as file:
@@ -78,19 +124,29 @@ class DataDirectory:
         """
         remove_file(f"{self.path}/gvwstate.dat")
 
-    def _read_state(self) -> str:
-        """Return `grastate.dat`. Raises for an unsafe file: that is not "no data"."""
-        try:
-            with open(self._state_path, "rb", opener=open_file) as file:
-                return file.read().decode(errors="replace")
-        except (FileNotFoundError, NotADirectoryError):
-            return ""
+    def _write(self, path: str, text: str) -> None:
+        """Write a file as the directory's owner, so that a transfer can replace it."""
+        folder = os.stat(self.path)
+        owner = (folder.st_uid, folder.st_gid)
+        replace_file(path, text, mode=0o660, owner=owner, durable=True)
 
     def _has_databases(self) -> bool:
         if not os.path.isdir(self.path):
             return False
         return any(
-            os.path.isdir(f"{self.path}/{name}") and not name.startswith((".", "#"))
+            name != "test" or set(os.listdir(f"{self.path}/test")) - {"db.opt"}
             for name in os.listdir(self.path)
             if name not in _SYSTEM
+            and not name.startswith((".", "#"))
+            and os.path.isdir(f"{self.path}/{name}")
         )
+
+
+def read_from(path: str, offset: int = 0) -> str:
+    """Return a file's text. Raises for an unsafe file: that is not "no data"."""
+    try:
+        with open(path, "rb", opener=open_file) as file:
+            file.seek(offset)
+            return file.read().decode(errors="replace")
+    except (FileNotFoundError, NotADirectoryError):
+        return ""

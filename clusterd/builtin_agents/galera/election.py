@@ -21,6 +21,10 @@ STANDALONE = "alone"
 """The member has databases that never were part of a Galera cluster."""
 
 LOST_MAJORITY = "the server is not in a primary component (Galera quorum lost)"
+KEEP_ONE = (
+    "on each node whose data is not wanted, stop the instance and empty its data"
+    " directory"
+)
 
 _NO_UUID = "00000000-0000-0000-0000-000000000000"
 # Some versions write -1 as an unsigned 64-bit number.
@@ -187,7 +191,7 @@ def choose_bootstrap_node(
     standalone = [name for name, state in reported.items() if state == STANDALONE]
     return (
         _check_histories(positions, standalone)
-        or _choose_last_to_leave(members, reported, positions)
+        or _choose_last_to_leave(members, positions)
         or _wait_for_missing(members, reported, positions, standalone)
         or _choose_newest(members, positions, standalone)
     )
@@ -204,20 +208,18 @@ def _check_histories(
     held = [f"{name} ({positions.get(name, 'never replicated')})" for name in names]
     return ElectionResult(
         "",
-        f"{' and '.join(held)} hold data from different Galera clusters; empty the"
-        " data directory on each node whose data should be discarded",
+        f"{' and '.join(held)} hold data from different Galera clusters; {KEEP_ONE}",
     )
 
 
 def _choose_last_to_leave(
-    members: "Sequence[str]",
-    reported: "Mapping[str, str]",
-    positions: "Mapping[str, Position]",
+    members: "Sequence[str]", positions: "Mapping[str, Position]"
 ) -> ElectionResult | None:
     """Choose the member that shut down last, once a majority has reported.
 
     A majority is needed because the others may have continued without it, if it was
-    removed from `members` for a while.
+    removed from `members` for a while or restored from a snapshot. A member without
+    data does not count, because it cannot show that.
     """
     newest = max((each.seqno for each in positions.values()), default=0)
     last = [
@@ -225,7 +227,7 @@ def _choose_last_to_leave(
         for name, each in positions.items()
         if each.note == "last" and each.seqno == newest
     ]
-    if len(last) != 1 or len(reported) * 2 <= len(members):
+    if len(last) != 1 or len(positions) * 2 <= len(members):
         return None
     return ElectionResult(last[0], f"it shut down last, at seqno {newest}")
 

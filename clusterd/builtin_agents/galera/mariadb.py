@@ -13,7 +13,7 @@ from clusterd.ocf.connection import connect
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
 _LONG_PASSWORD, _PROTOCOL_41 = 0x1, 0x200
 _SECURE_CONNECTION, _PLUGIN_AUTH = 0x8000, 0x80000
@@ -45,10 +45,18 @@ def query_mariadb(
     Raises OSError on connection errors and timeouts, and SqlError on server errors.
     `root` needs no password with unix_socket authentication, as on Debian.
     """
+    rows = query_rows(where, [sql], seconds=seconds, user=user, password=password)
+    return {row[0]: row[1] for row in rows}
+
+
+def query_rows(
+    where: str, statements: "Sequence[str]", *, seconds: float, user: str, password: str
+) -> list[list[str]]:
+    """Run statements in one connection, as `query_mariadb` does; return all rows."""
     connection = _Connection(where, seconds)
     try:
         connection.log_in(user, password)
-        return dict(connection.rows(sql))
+        return [row for sql in statements for row in connection.rows(sql)]
     finally:
         connection.close()
 
@@ -88,7 +96,7 @@ class _Connection:
             name, _, salt = response[1:].partition(b"\0")
             self._send(_auth_response(name.decode(), password, salt.rstrip(b"\0")))
 
-    def rows(self, sql: str) -> "Iterator[tuple[str, str]]":
+    def rows(self, sql: str) -> "Iterator[list[str]]":
         self._number = 0
         self._send(_QUERY + sql.encode())
         if self._receive()[0] == _OK:  # A statement without a result.
@@ -96,8 +104,7 @@ class _Connection:
         while not _is_end(self._receive()):  # One packet describes each column.
             continue
         while not _is_end(packet := self._receive()):
-            name, value = _parse_row(packet)
-            yield name, value
+            yield _parse_row(packet)
 
     def _send(self, body: bytes) -> None:
         self._limit_time()

@@ -64,6 +64,16 @@ def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_pa
         n1, n2, n3 = hosts.rack.hosts
         shell(n1, "rm -r /var/lib/mysql/*")  # The agent must create the system tables.
 
+        def started():
+            shell(n2, "systemctl enable mariadb")
+            health = shell(n1, "clusterctl cluster health || true")
+            shell(n2, "systemctl disable mariadb")
+            assert "on n2: systemctl disable mariadb.service" in health
+            assert "on n1: systemctl disable" not in health
+            assert "may run twice" not in health
+            assert shell(n1, "clusterctl resource show db").count("Synced") == 3
+            site.start_writing()
+
         def transactions_begin():
             assert site.primary() is n1
             running.enter_context(transactions(site))
@@ -93,7 +103,7 @@ def test_galera_how_to_fails_no_transaction_in_a_standby_and_loses_no_row(tmp_pa
             site.await_copies()
 
         hooks = {
-            "started": site.start_writing,
+            "started": started,
             "transactions-begin": transactions_begin,
             "transactions-end": transactions_end,
             "writer-fails": writer_fails,

@@ -104,6 +104,7 @@ def test_last_member_to_leave_needs_only_a_majority() -> None:
 
     assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:7"}).node == "n2"
     assert choose_bootstrap_node(MEMBERS, {"n2": last}).node == ""
+    assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": EMPTY}).node == ""
     assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:10"}).node == ""
 
 
@@ -198,3 +199,17 @@ def test_saved_view_is_removed_before_a_start(tmp_path: Path) -> None:
     data.remove_saved_view()
 
     assert [each.name for each in tmp_path.iterdir()] == ["grastate.dat"]
+
+
+def test_databases_without_a_position_are_empty_only_after_a_begun_join(tmp_path):
+    (tmp_path / "grastate.dat").write_text(state(NONE, "-1", "0"))
+    (tmp_path / "test").mkdir()
+    (tmp_path / "test/db.opt").touch()
+    data = DataDirectory(str(tmp_path))
+    assert data.describe(str) == EMPTY
+
+    (tmp_path / "test/t.ibd").touch()
+    assert data.describe(str) == STANDALONE
+
+    data.begin_join()
+    assert data.describe(str) == EMPTY

@@ -1,0 +1,150 @@
+"""Decide from a running Galera server's status whether its clients can commit.
+
+The monitor writes nothing to the database. A busy server is told from a stuck one by
+its progress between two checks. This module does no I/O.
+"""
+
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+NO_CONNECTION = "clients have used up max_connections"
+PAUSED = "commits wait because another member has paused them by flow control"
+STALL_SECONDS = 8.0
+"""How long work must wait without any progress before a check fails."""
+
+_REFUSALS = {
+    "read_only": ("OFF", "read-only"),
+    "innodb_read_only": ("OFF", "innodb-read-only"),
+    "tx_read_only": ("OFF", "transaction-read-only"),
+    "transaction_read_only": ("OFF", "transaction-read-only"),  # From MariaDB 11.1.
+    "wsrep_on": ("ON", ""),
+    "wsrep_reject_queries": ("NONE", ""),
+}
+"""By variable: the only value at which commits are replicated, and `Outage.option`."""
+_COUNTERS = {
+    "commits": ("wsrep_last_committed",),
+    "rows": ("Handler_write", "Handler_update", "Handler_delete"),
+    "reads": ("Com_select",),
+}
+VARIABLES = (*_REFUSALS, "max_connections")
+STATUS = (
+    *(name for names in _COUNTERS.values() for name in names),
+    "wsrep_local_recv_queue",
+    "wsrep_local_send_queue",
+    "Threads_connected",
+)
+"""With VARIABLES, what this module needs in `status`."""
+
+_APPLIER = "system user"
+_COMMIT_STATES = (
+    "commit",
+    "waiting for certification",
+    "writing to binlog",
+    "waiting for backup lock",
+)
+_SCHEMA_CHANGES = frozenset(
+    ("ALTER", "ANALYZE", "CREATE", "DROP", "OPTIMIZE", "RENAME", "REPAIR", "TRUNCATE")
+)
+
+
+class Thread:
+    """A row of `SHOW PROCESSLIST`."""
+
+    def __init__(self, user: str, seconds: int, state: str, statement: str) -> None:
+        self.user = user
+        self.seconds = seconds
+        self.state = state.lower()
+        self.statement = statement
+
+    @property
+    def is_committing(self) -> bool:
+        """Whether this is a client that waits for its commit, or for a backup lock."""
+        is_waiting = self.state in _COMMIT_STATES and self.seconds > 1
+        return is_waiting and self.user != _APPLIER
+
+    @property
+    def is_changing_schema(self) -> bool:
+        """Whether it runs a schema change, during which Galera commits nothing."""
+        words = self.statement.upper().split()
+        is_blocked = self.state.startswith("waiting")
+        return not is_blocked and not _SCHEMA_CHANGES.isdisjoint(words)
+
+
+class Outage:
+    """Why clients cannot commit. `is_local`: they could without this server.
+
+    `option` is the flag in the option files that would cause it again after a restart.
+    """
+
+    def __init__(self, why: str, *, is_local: bool, option: str = "") -> None:
+        self.option = option
+        self.why = why
+        self.is_local = is_local
+
+
+def find_refusal(status: "Mapping[str, str]") -> Outage | None:
+    """Return the outage that a variable such as `read_only` causes, if any."""
+    for name, (good, option) in _REFUSALS.items():
+        if status.get(name, good) != good:
+            return Outage(f"`{name}` is {status[name]}", is_local=True, option=option)
+    return None
+
+
+def find_stalled(
+    before: str, status: "Mapping[str, str]", now: float
+) -> tuple[set[str], str]:
+    """Return which of `commits`, `rows` and `reads` stand still, and a new sample.
+
+    `before` is the previous sample, or empty; `now` is a time in seconds.
+    """
+    rows = (line.split() for line in before.splitlines())
+    known = {(row[0], row[1]): float(row[2]) for row in rows if len(row) == 3}
+    stalled, sample = set(), ""
+    for kind, names in _COUNTERS.items():
+        count = ",".join(status.get(name, "0") for name in names)
+        since = known.get((kind, count), now)
+        sample += f"{kind} {count} {since:.3f}\n"
+        if now - since >= STALL_SECONDS:
+            stalled.add(kind)
+    return stalled, sample
+
+
+def is_full(status: "Mapping[str, str]") -> bool:
+    """Tell whether the other connections leave none for a new client."""
+    limit = int(status.get("max_connections", 0))
+    return 0 < limit < int(status.get("Threads_connected", 0))
+
+
+def explain_stall(
+    status: "Mapping[str, str]",
+    threads: "Sequence[Thread]",
+    *,
+    changes_rows: bool,
+    is_donor: bool,
+) -> Outage | None:
+    """Return why a server commits nothing; None if it is idle or busy."""
+    behind = int(status.get("wsrep_local_recv_queue", 0))
+    is_paused = int(status.get("wsrep_local_send_queue", 0)) > 0
+    # A backup takes its server out of flow control, and so blocks only local clients.
+    is_desynced = status.get("wsrep_local_state_comment", "").startswith("Donor")
+    is_committing = any(each.is_committing for each in threads)
+    if not (is_committing or is_paused or (behind and not is_desynced)):
+        return None
+    is_applying = behind or any(
+        each.user == _APPLIER and "row" in each.state for each in threads
+    )
+    if changes_rows and is_applying and not is_desynced:  # A large transaction.
+        return None
+    if is_donor:
+        why = "commits wait for a state transfer to another member"
+        return Outage(why, is_local=False)
+    if any(each.is_changing_schema for each in threads):
+        return Outage("commits wait for a schema change", is_local=False)
+    if is_paused and not behind and not is_desynced:
+        return Outage(PAUSED, is_local=False)
+    why = f"the server commits nothing, with {behind} write sets to apply"
+    if is_desynced:
+        why = "commits wait for a backup lock"
+    # Without the PROCESS privilege, a schema change would not be in `threads`.
+    return Outage(why, is_local=any(each.user == _APPLIER for each in threads))

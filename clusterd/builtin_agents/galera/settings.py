@@ -1,0 +1,172 @@
+"""Ask MariaDB for the settings with which its server would start."""
+
+# ruff: noqa: PTH110, PTH120
+# pathlib would cost every monitor 9 ms.
+import os
+
+from clusterd.builtin_agents.galera.data_directory import DataDirectory
+from clusterd.builtin_agents.galera.election import first_error
+from clusterd.ocf.faults import BadArguments, NotInstalled
+from clusterd.ocf.which import find_program
+
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+FORMER_DATADIR = "/var/lib/mysql"
+"""Before 0.6.0, the agent used this whatever the option files said."""
+GROUP_PORT = 4567
+"""Galera's `base_port`, unless `wsrep_provider_options` sets it."""
+_SST_PORT = 4444
+_PROVIDERS = (
+    "/usr/lib/galera/libgalera_smm.so",
+    "/usr/lib64/galera-4/libgalera_smm.so",
+    "/usr/lib64/galera/libgalera_smm.so",
+)
+_NO_VALUE = "(No default value)"
+
+
+class Settings:
+    """The server's options: parameters over option files over built-in defaults.
+
+    Raises NotInstalled, or BadArguments if MariaDB rejects its options.
+    """
+
+    def __init__(
+        self, binary: str, config: str, arguments: "Sequence[str]", *, seconds: float
+    ) -> None:
+        """`arguments` are the options that the resource's parameters set."""
+        program = find_program(binary)
+        if program is None:
+            raise NotInstalled(f"executable `{binary}` not found")
+        self.program = program
+        self.file_option = [f"--defaults-file={config}"] if config else []
+        self._seconds = seconds
+        status, output = self._run("--print-defaults")
+        if status:
+            why = output.strip().partition("\n")[0]
+            raise BadArguments(f"MariaDB cannot read its option files: {why}")
+        self._given = parse_options(arguments)
+        words = output.rstrip().replace(" --", "\n--").splitlines()
+        self.in_files = parse_options(words)
+        """The options in the option files."""
+        self.provider = self._find_provider()
+        # Without `--skip-grant-tables`, this would open tables in the data directory.
+        _, output = self._run(
+            "--wsrep-on=ON",
+            f"--wsrep-provider={self.provider}",
+            *arguments,
+            *("--skip-grant-tables", "--help", "--verbose"),
+        )
+        self._values = _parse_help(output)
+        if "datadir" not in self._values:
+            raise BadArguments(f"MariaDB rejects its options: {first_error(output)}")
+        self._error = first_error(output) if "[ERROR]" in output else ""
+
+    def value(self, name: str) -> str:
+        """Return the value of an option such as `log-error`; empty if it has none."""
+        return self._values.get(name, "")
+
+    @property
+    def configured_datadir(self) -> str:
+        """The data directory according to the parameters and MariaDB."""
+        return os.path.normpath(self.value("datadir"))
+
+    @property
+    def datadir(self) -> str:
+        """The data directory to use. Raises BadArguments if two hold data."""
+        configured = self.configured_datadir
+        if (
+            "datadir" in self._given
+            or os.path.realpath(configured) == os.path.realpath(FORMER_DATADIR)
+            or not DataDirectory(FORMER_DATADIR).was_member
+        ):
+            return configured
+        if DataDirectory(configured).has_data:
+            raise BadArguments(
+                f"MariaDB's data directory is {configured}, but {FORMER_DATADIR}, which"
+                " clusterd used before 0.6.0, holds a Galera member's data too; set"
+                " parameter `datadir` to the right one"
+            )
+        return FORMER_DATADIR
+
+    def check(self) -> None:
+        """Raise BadArguments if MariaDB has reported an error in its options."""
+        # It has not loaded the plugins of `INSTALL SONAME`, nor seen their options.
+        is_unknown = (
+            "unknown variable" in self._error or "unknown option" in self._error
+        )
+        if self._error and not (is_unknown and DataDirectory(self.datadir).has_plugins):
+            raise BadArguments(f"MariaDB rejects its options: {self._error}")
+
+    def written(self, name: str) -> str:
+        """Return an option as a parameter or an option file sets it; else ""."""
+        return self._given.get(name) or self.in_files.get(name, "")
+
+    def ports(self, member_port: int) -> tuple[int, int, int]:
+        """Return the ports for replication, incremental and full state transfers.
+
+        `member_port` is the port in `members`, or 0.
+        """
+        options = {
+            name.strip(): text.strip()
+            for each in self.value("wsrep-provider-options").split(";")
+            for name, _, text in [each.partition("=")]
+        }
+        base = _port_of(":" + options.get("base_port", "")) or member_port or GROUP_PORT
+        return (
+            member_port or _port_of(options.get("gmcast.listen_addr", "")) or base,
+            _port_of(options.get("ist.recv_addr", "")) or base + 1,
+            _port_of(self.value("wsrep-sst-receive-address")) or _SST_PORT,
+        )
+
+    def find_tool(self, name: str) -> str | None:
+        """Return the path of a program, preferably from the server's installation."""
+        home = self.value("basedir").rstrip("/")
+        folders = (os.path.dirname(self.program), f"{home}/bin", f"{home}/scripts")
+        found = (find_program(f"{folder}/{name}") for folder in folders)
+        return next(filter(None, found), None) or find_program(name)
+
+    def _find_provider(self) -> str:
+        name = "wsrep-provider"
+        candidates = [self.in_files.get(name, ""), *_PROVIDERS]
+        if name in self._given:
+            candidates = [self._given[name]]
+        for path in candidates:
+            if os.path.exists(path):
+                return path
+        missing = self._given.get(name, _PROVIDERS[0])
+        raise NotInstalled(f"Galera library `{missing}` not found")
+
+    def _run(self, *arguments: str) -> tuple[int, str]:
+        from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
+
+        argv = [self.program, *self.file_option, *arguments]
+        result = run_command(argv, self._seconds)
+        return result.status, result.output
+
+
+def parse_options(words: "Sequence[str]") -> dict[str, str]:
+    """Return the last value of each `--name=value`, by its name with hyphens."""
+    return {
+        name.replace("_", "-").removeprefix("loose-"): text
+        for word in words
+        if word.startswith("--")
+        for name, _, text in [word[2:].partition("=")]
+    }
+
+
+def _parse_help(output: str) -> dict[str, str]:
+    """Parse the table of variables at the end of `mariadbd --help --verbose`."""
+    table = output.partition("\n-----")[2].partition("\n\n")[0]
+    return {
+        name: text.strip().replace(_NO_VALUE, "")
+        for line in table.splitlines()[1:]
+        for name, _, text in [line.partition(" ")]
+    }
+
+
+def _port_of(address: str) -> int:
+    """Return the port of `HOST:PORT` or `[HOST]:PORT`; 0 if there is none."""
+    _, colon, port = address.rpartition("]")[2].rpartition(":")
+    return int(port) if colon and port.isdecimal() else 0

@@ -1,0 +1,235 @@
+"""The Galera agent's monitor notices each state in which clients cannot commit."""
+
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from contextlib import ExitStack, contextmanager
+
+import pytest
+
+from tests.agents.galera_members import (
+    MARKS,
+    await_monitor,
+    clients,
+    form,
+    home,
+    insert,
+    members,
+    monitor,
+    must,
+    options,
+    rows,
+    shell,
+    sql,
+    wait,
+)
+
+pytestmark = MARKS
+
+SYNCS = """
+#include <sys/syscall.h>
+#include <unistd.h>
+static long sync_late(long call, int file) {
+    while (!access(HOME "/hang", F_OK)) usleep(100000);
+    if (!access(HOME "/slow", F_OK)) sleep(2);
+    return syscall(call, file);
+}
+int fsync(int file) { return sync_late(SYS_fsync, file); }
+int fdatasync(int file) { return sync_late(SYS_fdatasync, file); }
+"""
+WRITES = """DELIMITER //
+LOOP INSERT INTO shop.t VALUES (CONNECTION_ID(), 0) ON DUPLICATE KEY UPDATE j = j + 1;
+END LOOP"""
+
+
+@pytest.fixture
+def site():
+    with members(2) as made:
+        yield made
+
+
+@pytest.fixture
+def nodes(site):
+    return site[1]
+
+
+def with_delayed_syncs(node):
+    """Let syncs take 2 s while the file `slow` exists, and hang while `hang` does."""
+    if shutil.which("cc") is None:
+        pytest.skip("needs the package gcc")
+    library, wrapper = home(node) / "syncs.so", home(node) / "mariadbd"
+    command = ["cc", "-shared", "-fPIC", f'-DHOME="{home(node)}"', "-o", library]
+    subprocess.run([*command, "-xc", "-"], input=SYNCS, text=True, check=True)
+    wrapper.write_text(
+        f'#!/bin/sh\nLD_PRELOAD={library} exec /usr/sbin/mariadbd "$@"\n'
+    )
+    wrapper.chmod(0o755)
+    return node.having(binary=str(wrapper))
+
+
+@contextmanager
+def holding(node, lock):
+    with clients(node, f"{lock}; DO SLEEP(600)"):
+        query = "SELECT id, 0 FROM information_schema.processlist"
+        wait("the lock", lambda: sql(node, f"{query} WHERE state = 'User sleep'"))
+        yield
+
+
+def keep_monitoring(nodes, seconds):
+    """Return all results of the monitors, which run every few seconds."""
+    until, seen = time.monotonic() + seconds, []
+    while time.monotonic() < until:
+        seen += [monitor(each) for each in nodes]
+        time.sleep(3)
+    return seen
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "setting", ["tx_read_only=ON", "wsrep_reject_queries=ALL", "wsrep_on=OFF"]
+)
+def test_server_that_refuses_or_does_not_replicate_commits_fails(nodes, setting):
+    form(nodes)
+
+    sql(nodes[1], f"SET GLOBAL {setting}")
+
+    assert [monitor(nodes[1])[0], monitor(nodes[1])[0]] == [191, 9]
+
+
+@pytest.mark.long
+def test_read_only_in_the_option_file_causes_no_restart(nodes):
+    with options(nodes[1], "read_only=ON"):
+        form(nodes)
+
+        assert await_monitor(nodes[1], 191, "not serving: `read_only` is ON") == {191}
+
+
+@pytest.mark.long
+def test_full_disk_is_a_warning_then_a_failure_and_delays_the_rejoin(site):
+    board, (first, second) = site
+    disk = home(second) / "disk"
+    second = second.having(datadir=str(disk / "data"))
+    form((first, second))
+    free = f"$(df -B1 --output=avail {disk} | tail -1)"
+
+    shell(second, f"fallocate -l $(({free} - 20000000)) {disk}/filler")
+    assert monitor(second) == (191, f"the file system of {disk}/data is nearly full")
+
+    shell(second, f"fallocate -l {free} {disk}/rest")
+    await_monitor(second, 9, "is full")
+    must(second, "stop")
+    shell(second, f"rm {disk}/rest; fallocate -l $(({free} - 1000000)) {disk}/rest")
+    must(second, "start")
+    assert (monitor(second)[0], board.to_promote()) == (190, {"n1"})
+
+    shell(second, f"rm {disk}/rest")
+    assert (monitor(second)[0], board.to_promote()) == (0, {"n1", "n2"})
+
+
+@pytest.mark.long
+def test_idle_clients_that_use_up_the_connections_fail_the_server(nodes):
+    form(nodes)
+    sql(nodes[0], "CREATE USER shop@localhost")
+    sql(nodes[0], "SET GLOBAL max_connections=10")
+
+    with clients(nodes[0], *["DO SLEEP(600)"] * 12, user="shop"):
+        await_monitor(nodes[0], 9, "used up max_connections")
+
+
+@pytest.mark.long
+def test_only_the_member_that_causes_endless_flow_control_fails(nodes):
+    first, second = nodes
+    form(nodes)
+
+    with holding(second, "LOCK TABLES shop.t READ"), clients(first, WRITES):
+        patient = second.having(failures="100")
+        await_monitor(patient, 191, "caused by this node")
+        await_monitor(patient, 191, "the server commits nothing")
+        paused = "not serving: commits wait because another member"
+        assert 9 not in await_monitor(first, 191, paused)
+        await_monitor(second, 9, "the server commits nothing")
+        must(second, "demote")
+
+        await_monitor(first, 8)
+
+
+@pytest.mark.long
+def test_backup_lock_fails_a_server_only_while_its_own_clients_wait(nodes):
+    first, second = nodes
+    form(nodes)
+
+    with holding(second, "FLUSH TABLES WITH READ LOCK"):
+        insert(first, 1, 2, 3)
+        assert set(keep_monitoring(nodes, 15)) == {(8, "")}
+
+        with clients(second, WRITES):
+            await_monitor(second, 9, "commits wait for a backup lock")
+
+
+@pytest.mark.long
+def test_server_with_a_hung_disk_fails_and_is_killed(nodes):
+    first, second = with_delayed_syncs(nodes[0]), nodes[1]
+    form((first, second))
+    insert(first, 1)
+
+    (home(first) / "hang").touch()
+    with clients(first, WRITES):
+        await_monitor(first, 9)
+        stopped = first.having(stop_timeout="1h").run("stop", timeout=36000)
+
+    assert (stopped.code, "killing" in stopped.stderr) == (0, True)
+    (home(first) / "hang").unlink()
+    must(second, "demote")
+    must(first, "start")
+    monitor(second)
+    must(second, "promote")
+    assert 1 in rows(second)
+
+
+@pytest.mark.long
+def test_frozen_server_fails(nodes):
+    form(nodes)
+
+    os.kill(nodes[1].pid(), signal.SIGSTOP)
+
+    await_monitor(nodes[1], 9, "does not respond")
+    must(nodes[1], "stop")
+
+
+@pytest.mark.long
+def test_long_schema_change_and_large_transaction_fail_no_server(nodes):
+    first, _ = nodes
+    form(nodes)
+    sql(first, "CREATE TABLE shop.heap AS SELECT seq FROM shop.seq_1_to_15000")
+    # Without a key, the applier scans the table for each row.
+    delete = "DELETE FROM shop.heap ORDER BY seq DESC"
+    check = "CHECK (SHA2(REPEAT(j, 10000000), 512) IS NOT NULL)"
+    insert(first, *range(-300, 0))
+
+    for statement in (delete, f"ALTER TABLE shop.t ADD {check}"):
+        with clients(first, statement, WRITES):
+            seen = keep_monitoring(nodes, 20)
+        assert {code for code, _ in seen} <= {8, 191}, seen
+
+
+@pytest.mark.long
+def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(nodes):
+    nodes = [with_delayed_syncs(each) for each in nodes]
+    form(nodes)
+    spin = [sys.executable, "-c", "for _ in range(10**10): pass"]
+    reads = "DO BENCHMARK(10000000000, MD5('a'))"
+
+    with ExitStack() as stack:
+        for _ in range(len(os.sched_getaffinity(0))):
+            stack.callback(stack.enter_context(subprocess.Popen(spin)).kill)
+        for each in nodes:
+            (home(each) / "slow").touch()
+        stack.enter_context(clients(nodes[0], *[WRITES] * 32, reads, reads))
+        seen = keep_monitoring(nodes, 120)
+
+    assert {code for code, _ in seen} <= {8, 191}, seen
+    assert not any(reason.startswith("not serving") for _, reason in seen), seen
+    assert sql(nodes[1], "SELECT i, j FROM shop.t WHERE j > 0")

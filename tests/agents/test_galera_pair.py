@@ -1,0 +1,150 @@
+"""One pair of Galera servers: settings, the monitor's checks and a forced bootstrap."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.agents.galera_members import (
+    MARKS,
+    await_monitor,
+    form,
+    home,
+    insert,
+    members,
+    monitor,
+    must,
+    options,
+    rows,
+    shell,
+    sql,
+)
+
+pytestmark = [*MARKS, pytest.mark.light]
+
+FIREWALL = """nft 'add table inet t
+add chain inet t c {type filter hook input priority 0;}
+add rule inet t c tcp dport 4444 drop; add rule inet t c tcp dport 5568 reject'"""
+
+
+@pytest.fixture(scope="module")
+def site():
+    with members(2) as (board, nodes):
+        form(nodes)
+        yield board, nodes
+
+
+@pytest.fixture
+def nodes(site):
+    for each in site[1]:
+        await_monitor(each, 8)
+    return site[1]
+
+
+def rehearse_soon(node):
+    (node.directory / "db.rehearsal").unlink()
+
+
+def validate(node):
+    outcome = node.run("validate-all", level=10)
+    return outcome.code, outcome.reason
+
+
+def test_data_is_where_the_option_file_says(nodes):
+    for each in nodes:
+        assert (home(each) / "data/shop/t.ibd").exists()
+        assert list((home(each) / "former").iterdir()) == []
+        assert validate(each) == (0, "")
+
+
+def test_report_has_the_state_and_the_position(nodes):
+    (seqno,) = sql(
+        nodes[0],
+        "SELECT variable_value, 0 FROM information_schema.global_status"
+        " WHERE variable_name = 'wsrep_last_committed'",
+    )
+
+    lines = nodes[0].run("report").stdout.splitlines()
+
+    assert lines == ["state=Synced", f"seqno={seqno}", "members=2", "queue=0"]
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("binlog_format=MIXED", "Only binlog_format"),
+        ("max_conections=9", "unknown variable 'max_conections=9'"),
+        ("user=nosuch", "user `nosuch` does not exist"),
+        ("wsrep_sst_method=nosuch", "needs `wsrep_sst_nosuch`"),
+    ],
+)
+def test_validation_and_monitor_say_why_a_member_could_not_start(nodes, line, cause):
+    with options(nodes[0], line):
+        code, reason = validate(nodes[0])
+        assert (code, cause in reason) == (2, True), reason
+
+        rehearse_soon(nodes[0])
+        await_monitor(nodes[0], 191, cause)
+
+
+def test_validation_finds_a_foreign_server_and_a_loopback_address(nodes):
+    other = replace(nodes[0], instance="other")
+    assert "that the cluster did not start" in validate(other)[1]
+
+    local = nodes[0].having(members="n1=localhost n2=192.0.2.2")
+    assert "cannot reach this node" in validate(local)[1]
+
+
+def test_monitor_reports_a_changed_directory_and_a_wrong_transfer_password(nodes):
+    changes = ("datadir=/srv/new", "socket=/srv/sock", "wsrep_sst_method=mariabackup")
+    with options(nodes[0], *changes, 'wsrep_sst_auth="backup:a b"'):
+        rehearse_soon(nodes[0])
+        await_monitor(nodes[0], 191, "but would start on /srv/new")
+        assert "cannot log in with `wsrep_sst_auth`" in monitor(nodes[0])[1]
+
+        sql(nodes[0], "CREATE USER backup@localhost IDENTIFIED BY 'a b'")
+        assert "cannot log in" not in monitor(nodes[0])[1]
+
+
+def test_monitor_reports_the_blocked_ports_of_a_transfer(nodes):
+    shell(nodes[1], FIREWALL)
+    try:
+        rehearse_soon(nodes[0])
+        await_monitor(nodes[0], 191, "n2 could not rejoin")
+        assert monitor(nodes[0])[1].endswith("blocks its port 5568, 4444")
+    finally:
+        shell(nodes[1], "nft delete table inet t")
+
+
+def test_read_only_server_fails_only_while_a_peer_can_commit(nodes):
+    first, second = nodes
+    for each in nodes:
+        sql(each, "SET GLOBAL read_only=ON")
+        assert monitor(each)[0] == 191
+    assert monitor(first) == (191, "not serving: `read_only` is ON")
+
+    sql(second, "SET GLOBAL read_only=OFF")
+    assert [monitor(second)[0], monitor(first)[0]] == [8, 9]
+    sql(first, "SET GLOBAL read_only=OFF")
+
+
+def test_commits_that_a_forced_bootstrap_has_left_out_are_kept(site, nodes):
+    """The cluster passes their seqno, so Galera itself would accept the member."""
+    board, (first, second) = site
+    must(first, "stop")
+    insert(second, 1)
+    must(second, "stop")
+    must(first.having(members="n1=192.0.2.1"), "start", "promote")
+    insert(first, *range(10, 20))
+
+    must(second, "start")
+
+    code, reason = monitor(second)
+    assert (code, "only up to a bootstrap" in reason) == (190, True), reason
+    assert board.to_promote() == {"n1"}
+    assert "could lose commits" in second.run("promote").reason
+    must(first, "demote")
+    assert "n1 has the highest seqno, but the data of n2" in monitor(first)[1]
+    assert board.to_promote() == set()
+    must(first, "stop")
+    must(second.having(members="n2=192.0.2.2"), "promote")
+    assert rows(second) == {1}

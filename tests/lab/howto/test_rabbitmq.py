@@ -18,6 +18,7 @@ pytestmark = [
     pytest.mark.usefixtures("systemd"),
 ]
 
+PID = "cat /var/lib/rabbitmq/mnesia/rabbit@n3.pid"
 wait = partial(wait_until, timeout=TIMEOUT, interval=1.0)
 
 
@@ -53,7 +54,8 @@ def test_network_cut_loses_no_confirmed_message(tmp_path, is_tuned):
         def network_cut():
             before = outside("publish", n3.address, "orders", "quorum", "10", "60")
             assert len(before) == 10
-            assert not refuses_clients()
+            wait("n3 to serve", lambda: not refuses_clients())
+            process = shell(n3, PID)
             n3.cut_off()
             wait(
                 "n3 to pause",
@@ -62,8 +64,8 @@ def test_network_cut_loses_no_confirmed_message(tmp_path, is_tuned):
                     in shell(n3, "cat /var/log/rabbitmq/rabbit@n3.log")
                 ),
             )
-            assert refuses_clients()
-            assert status(n1)["health"] != "ok"
+            wait("n3 to refuse clients", refuses_clients)
+            assert status(n1)["problems"]
             wait(
                 "the majority to serve",
                 lambda: outside(
@@ -79,7 +81,7 @@ def test_network_cut_loses_no_confirmed_message(tmp_path, is_tuned):
             assert outside("consume", n1.address, "after") == after
             assert outside("consume", n2.address, "orders") == before
             assert outside("consume", n3.address, "meanwhile")
-            assert "rabbitmq failed" not in shell(n1, "clusterctl history")
+            assert shell(n3, PID) == process, "a pause is no failure"
 
         installation, rest = section("run-rabbitmq.md").split("\n## Start it\n")
         for where, script in scripts(installation):

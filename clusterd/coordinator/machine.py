@@ -48,6 +48,7 @@ from clusterd.model.history import Decision
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
+from clusterd.model.replication import ReplicationRecord
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition, Verb
@@ -63,6 +64,7 @@ from clusterd.state.command import (
     Record,
     Release,
     ReportProxy,
+    ReportReplication,
     SetAttributes,
     TakeOver,
 )
@@ -120,6 +122,8 @@ class CoordinatorMachine:
         self._rollouts = RolloutTracker()
         self._remotes = RemoteScheduler()
         self._busy_since: float | None = None
+        self._replications: dict[ResourceName, ReplicationRecord | None] = {}
+        """The latest records of this term, without what only their agents read."""
 
     @property
     def is_in_charge(self) -> bool:
@@ -159,6 +163,7 @@ class CoordinatorMachine:
         self._rollouts = RolloutTracker()
         self._remotes = RemoteScheduler()
         self._busy_since = None
+        self._replications = {}
 
     def deadline(self) -> float | None:
         """Return when `tick` must be called next, or None."""
@@ -194,7 +199,13 @@ class CoordinatorMachine:
         return [*effects, *self._advance(context)]
 
     def _is_unread(self, command: Command, state: Replicated) -> bool:
-        """Tell whether a command sets only attributes that cannot change a plan."""
+        """Tell whether a command sets only values that cannot change a plan."""
+        if isinstance(command, ReportReplication):
+            stored = state.status.replication_of(command.record.clone)
+            read = stored and replace(stored, revision=0, data="")
+            known = self._replications.get(command.record.clone)
+            self._replications[command.record.clone] = read
+            return read is not None and read == known
         if not isinstance(command, SetAttributes):
             return False
         readers = attribute_readers(state.configuration, state.status.holds)

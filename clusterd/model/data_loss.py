@@ -65,13 +65,17 @@ class CommitCopies:
     is_recorded: bool = False
     """The agent has recorded this, and a demoted primary may run no server."""
     replica_kind: str = "replica"
+    outdated: tuple[NodeName, ...] = ()
+    """The servers that no longer have their commits."""
 
     def refusal(self, node: NodeName, running: set[NodeName]) -> DataRefusal | None:
         """Say why `node` may not be promoted beside the `running` instances."""
+        if node in self.outdated:
+            return DataRefusal(reason="outdated after a restore of data")
         if node == self.primary:
             return None
         compared = (*self.followers, *([] if self.is_recorded else [self.primary]))
-        present = running.intersection(compared)
+        present = running.intersection(compared).difference(self.outdated)
         if node not in present:
             kind = self.replica_kind
             return DataRefusal(reason=f"not known to run as a {kind} of {self.primary}")
@@ -120,6 +124,7 @@ def commit_copies(
             tolerated=record.copies,
             is_recorded=True,
             replica_kind=record.replica_kind,
+            outdated=record.outdated,
         )
     if not clone.synchronous_replicas:
         return None

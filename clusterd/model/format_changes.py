@@ -190,3 +190,6 @@ Before, peers were not told."""
 RUNNING_STOP_OVERRIDE_FORMAT = 6
 """A failed stop can be overridden while it is being repeated. Before, the request was
 refused."""
+OUTDATED_SERVERS_FORMAT = 6
+"""Any instance can add servers to `outdated` in its replication record. Before, one
+that was restored from a backup still counted as having its commits."""

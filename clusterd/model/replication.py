@@ -27,6 +27,9 @@ class ReplicationRecord:
     """Commits wait while fewer replicas than this are connected."""
     data: str = ""
     """Whatever else the agent must not forget."""
+    outdated: tuple[NodeName, ...] = ()
+    """The servers of which the above is no longer true, because their data has gone
+    back or is to be replaced by a restore (log format 6)."""
 
     @property
     def replica_kind(self) -> str:

@@ -35,9 +35,12 @@ class Record:
     """Not stored: the online nodes that are neither banned nor in standby."""
     forced: Nodes = frozenset()
     """Not stored: the node that an operator has chosen, even if it lacks commits."""
+    outdated: Nodes = frozenset()
+    """The servers of which the record is no longer true; see `mark_outdated`."""
 
     def is_covered_by(self, servers: Nodes) -> bool:
         """Tell whether the most advanced of these servers has every commit."""
+        servers -= self.outdated
         absent = len(self.synchronous - servers)
         return self.primary in servers or (
             bool(self.synchronous) and absent < self.copies
@@ -87,6 +90,7 @@ def read_record() -> Record:
         data=values["data"],
         available=frozenset(values["available"].split()),
         forced=frozenset(values["forced"].split()),
+        outdated=frozenset(values.get("outdated", "").split()),
     )
 
 
@@ -105,8 +109,20 @@ def store_record(record: Record) -> Record:
         f"connected={' '.join(record.connected)}",
         f"required={record.required}",
         f"data={record.data}",
+        *([f"outdated={' '.join(record.outdated)}"] if record.outdated else []),
     )
     return replace(record, revision=record.revision + 1)
+
+
+def mark_outdated(record: Record, nodes: Nodes) -> Record:
+    """Record that only an operator may promote these servers. Raises Failed.
+
+    Any instance may do this, as when its data was restored from a backup. The primary
+    empties `outdated` again, and then no longer lists them as `synchronous`.
+    """
+    if nodes <= record.outdated:
+        return record
+    return store_record(replace(record, outdated=record.outdated | nodes))
 
 
 def _run(verb: str, *words: str) -> str:

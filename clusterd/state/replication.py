@@ -1,9 +1,10 @@
-"""Store the replication records, which only the agent of a primary may change."""
+"""Store the replication records, which the agent of a primary maintains."""
 
 from dataclasses import replace
 
 from clusterd.model.activity import may_be_promoted
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import OUTDATED_SERVERS_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName
 from clusterd.model.promotion import has_one_primary
@@ -39,13 +40,16 @@ def report_replication(
         return state, not_safe(f"{command.node} is not the primary of {new.clone}")
     others = (each for each in state.status.replications if each is not old)
     changed = _with_records(state, (*others, new))
-    if old is not None and old.synchronous == new.synchronous:
+    node = new.primary
+    if added := sorted(set(new.outdated).difference(old.outdated if old else ())):
+        node = command.node
+        text = f"{new.clone} is outdated on {', '.join(added)}: data was restored"
+    elif old is None or old.synchronous != new.synchronous:
+        names = ", ".join(new.synchronous) or "none"
+        text = f"{new.replica_kind}s of {new.clone} on {new.primary}: {names}"
+    else:
         return accept(changed)
-    names = ", ".join(new.synchronous) or "none"
-    text = f"{new.replica_kind}s of {new.clone} on {new.primary}: {names}"
-    event = entry(
-        "replication", text, command.wall, node=new.primary, resource=new.clone
-    )
+    event = entry("replication", text, command.wall, node=node, resource=new.clone)
     return accept(changed, event)
 
 
@@ -67,12 +71,17 @@ def _may_report(
     """Allow the recorded primary while it is promoted, and a running promotion.
 
     A promotion that does not yet name its node as the primary changes only `data`.
+    Any member may add to `outdated`, which only rules out promotions.
     """
     node, new = command.node, command.record
     primitive = replicated_primitive(state.configuration, new.clone)
     member = state.member(node)
     if primitive is None or member is None or member.state is not MemberState.ONLINE:
         return False
+    if new.outdated and state.format < OUTDATED_SERVERS_FORMAT:
+        return False
+    if old is not None and set(old.outdated) < set(new.outdated):
+        return new == replace(old, revision=new.revision, outdated=new.outdated)
     if new.primary != node and (
         old is None or new != replace(old, revision=new.revision, data=new.data)
     ):

@@ -25,7 +25,7 @@ def clusterd_replication(call: Call) -> None:
 
 def _field(word: str) -> "tuple[str, Json]":
     key, _, value = word.partition("=")
-    if key in ("synchronous", "connected"):
+    if key in ("synchronous", "connected", "outdated"):
         return key, [*value.split()]
     if key in ("revision", "copies", "required") and value.isdecimal():
         return key, int(value)

@@ -5,7 +5,7 @@ from functools import reduce
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation
-from clusterd.model.data_loss import commit_copies, data_refusals
+from clusterd.model.data_loss import CommitCopies, commit_copies, data_refusals
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import NodeName
 from clusterd.model.promotion import score_in, unmonitored_roles
@@ -101,6 +101,8 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
     hint = f"bring back the instance on {primary}, which was promoted last"
     if not refusals:
         return "" if primary in running else hint
+    if copies and primary in copies.outdated:
+        return _restored_hint(clone, copies, running)
     missing = max(each.missing for each in refusals.values())
     needed = len(missing) - (copies.tolerated if copies else 0)
     replicas = [each for each in missing if each in followers]
@@ -122,6 +124,18 @@ def outdated_hint(state: Replicated, clone: Clone) -> str:
     return f"{hint}; to accept the loss of changes instead: {move}"
 
 
+def _restored_hint(
+    clone: Clone, copies: CommitCopies, running: Collection[NodeName]
+) -> str:
+    """Say how to get a primary after the last one's data was restored."""
+    move = f"clusterctl move {clone.name} NODE --override outdated"
+    hint = f"choose the data to continue with, and lose the rest: {move}"
+    usable = set(copies.followers).difference(copies.outdated)
+    if away := sorted(usable.difference(running)):
+        return f"bring back the instance on {abbreviate(away)}; or {hint}"
+    return hint
+
+
 def data_waits(state: Replicated) -> Iterator[WaitDocument]:
     """Yield a wait for each clone whose promotion is held back for lack of data."""
     for last in state.status.promotions:
@@ -133,8 +147,9 @@ def data_waits(state: Replicated) -> Iterator[WaitDocument]:
         if not refusals or any(e in running for e in promoted_nodes(clone, state)):
             continue
         if promotion_obstacles(state, clone, running):
+            example = "" if last.node in refusals else f", such as that on {last.node}"
             text = (
-                f"an instance with all data, such as that on {last.node}, or"
+                f"an instance with all data{example}, or"
                 f" `clusterctl move {clone.name} NODE --override outdated`, for the"
                 f" promotion of {clone.name}"
             )

@@ -19,7 +19,7 @@ from clusterd.views.problem_document import problem
 ATTRIBUTE = "clusterd-secrets"
 _DIFFERENCES = "clusterd-secret-differences"
 """Its words are `SECRET=NODE,NODE`."""
-_UPDATED_BY_MONITOR = ("ocf:clusterd:NovaRecovery",)
+_UPDATED_BY_MONITOR = ("ocf:clusterd:NovaRecovery", "ocf:clusterd:PostgreSQL")
 """The agents whose monitor passes a new value to the running service."""
 
 

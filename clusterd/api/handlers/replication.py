@@ -10,7 +10,10 @@ from clusterd.api.registry import MethodGroup
 from clusterd.api.responses import ChangeAnswer
 from clusterd.model.attribute import VALUE_MAX
 from clusterd.model.data_loss import forced_promotions, leaving_nodes
-from clusterd.model.format_changes import REPLICATION_RECORD_FORMAT
+from clusterd.model.format_changes import (
+    OUTDATED_SERVERS_FORMAT,
+    REPLICATION_RECORD_FORMAT,
+)
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.replication import ReplicationRecord
@@ -32,6 +35,7 @@ class _Replication(TypedDict):
     connected: list[str]
     required: int
     data: str
+    outdated: list[str]
     available: list[str]
     forced: list[str]
 
@@ -58,6 +62,7 @@ async def read_replication(context: RequestContext, *, resource: str) -> _Replic
         "connected": list(record.connected),
         "required": record.required,
         "data": record.data,
+        "outdated": list(record.outdated),
         "available": sorted(online - leaving_nodes(state, clone)),
         "forced": sorted(forced_promotions(state, clone)),
     }
@@ -75,12 +80,16 @@ async def set_replication(
     connected: Texts = (),
     required: int = 1,
     data: str = "",
+    outdated: Texts = (),
 ) -> ChangeAnswer:
     """Replace the record if it still has `revision`. Only for the clone's agent.
 
-    This node must be the primary, or its promotion must be running.
+    This node must be the primary, or its promotion must be running. Any node may add
+    to `outdated`.
     """
     state = context.state()
+    if outdated and state.format < OUTDATED_SERVERS_FORMAT:
+        raise not_finalized()
     clone, agent = _clone_and_agent(state, resource)
     replicas = tuple(sorted(map(NodeName, set(synchronous))))
     if primary in replicas or not 1 <= copies <= max(1, len(replicas)):
@@ -100,6 +109,7 @@ async def set_replication(
         connected=tuple(sorted(map(NodeName, set(connected)))),
         required=required,
         data=data,
+        outdated=tuple(sorted(map(NodeName, set(outdated)))),
     )
     node, wall = context.backend.live().node, context.backend.now_wall()
     command = ReportReplication(node=node, record=record, wall=wall)

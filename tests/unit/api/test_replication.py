@@ -59,6 +59,7 @@ def test_tool_prints_what_it_has_stored(tmp_path):
         "connected": "n2",
         "required": "0",
         "data": "a=1 b",
+        "outdated": "",
         "available": "n1 n2 n3",
         "forced": "",
     }

@@ -8,11 +8,18 @@ from clusterd.coordinator.effects import Plan
 from clusterd.coordinator.machine import DISCARDS_MAX
 from clusterd.coordinator.outdated_plans import unconcerned_part
 from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.replication import ReplicationRecord
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.transition import Transition
 from clusterd.policy.plan import plan
-from clusterd.state.command import CleanUp, ClearHold, SetAttributes, SetHold
+from clusterd.state.command import (
+    CleanUp,
+    ClearHold,
+    ReportReplication,
+    SetAttributes,
+    SetHold,
+)
 from tests.unit.coordinator import test_remote_scheduling as remotes
 from tests.unit.coordinator.site import Site
 from tests.unit.state.log import N1, N2, N3
@@ -208,3 +215,22 @@ def test_outdated_promotion_needs_the_same_ranking(node, score, is_promoted) -> 
     actions = begun(site, lambda e: set_attribute(e, node, "master-db", score))
 
     assert actions == ({"promote db n1"} if is_promoted else set())
+
+
+def test_change_of_an_agents_own_replication_data_causes_no_plan() -> None:
+    site = Site(PROMOTABLE, remotes=0)
+    set_attribute(site, N1, "master-db", 100)
+    site.settle()
+
+    def plans_after(revision, **fields):
+        record = ReplicationRecord(
+            clone="dbs", agent="ocf:test:Dummy", revision=revision, primary=N1, **fields
+        )
+        site.requests.clear()
+        site.commit(ReportReplication(node=N1, record=record, wall=0.0))
+        assert site.log.state.status.replication_of("dbs") == record
+        return len(site.settle().requests)
+
+    assert plans_after(1, data="a") == 1
+    assert plans_after(2, data="b") == 0
+    assert plans_after(3, data="b", synchronous=(N2,)) == 1

@@ -182,3 +182,40 @@ def test_former_primary_is_promotable_once_it_is_a_connected_synchronous_replica
     log.answer(start)
 
     assert promotable(log, without=(N2,)) == expected
+
+
+def test_any_member_can_only_add_outdated_servers():
+    log = recorded(N2, N3)
+
+    log.refused(report(log, N2, outdated=(N2,), data="x"))
+    log.accepted(report(log, N2, outdated=(N2,)))
+
+    log.refused(report(log, N2, outdated=()))
+    log.accepted(report(log, N1, outdated=(), synchronous=()))
+
+
+def test_outdated_servers_need_format_6():
+    log = recorded(N2)
+    log.state = replace(log.state, format=5)
+
+    log.refused(report(log, N1, outdated=(N2,)))
+
+
+@pytest.mark.parametrize(
+    ("outdated", "copies", "without", "expected"),
+    [
+        ((N1,), 1, (), {N2, N3}),
+        ((N2,), 1, (N1,), set()),
+        ((N2,), 2, (N1,), {N3}),
+        ((N1, N2, N3), 2, (), set()),
+    ],
+)
+def test_outdated_server_counts_as_missing(outdated, copies, without, expected):
+    log = recorded(N2, N3, copies=copies)
+    log.accepted(report(log, N2, outdated=outdated))
+
+    assert promotable(log, without) == expected
+
+    move = Move(resource="dbs", node=outdated[0], source=None, accepts_outdated=True)
+    log.accepted(StartMove(move=move))
+    assert outdated[0] in promotable(log, without)

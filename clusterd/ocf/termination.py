@@ -112,18 +112,15 @@ def stop_session(
     if kill_at is not None:
         grace = max(_LEAST_FOR_TERM, kill_at - time.monotonic())
         after_term = max(after_term, call.remaining() - grace)
-    for number, reserve in (
-        (signal.SIGTERM, after_term),
-        (signal.SIGKILL, min(1.0, call.timeout * 0.05)),
-    ):
-        remaining = _remaining(process, known, call)
-        if not remaining:
-            return
-        if number is signal.SIGKILL:
-            log_warning(f"killing {pids(remaining)}")
-        _send_and_wait(remaining, number, call, reserve)
-    remaining = _remaining(process, known, call)
-    if remaining:
+    _send_and_wait(_remaining(process, known, call), signal.SIGTERM, call, after_term)
+    reserve = min(1.0, call.timeout * 0.05)
+    # A process can fork between being found and being killed.
+    while remaining := _remaining(process, known, call):
+        log_warning(f"killing {pids(remaining)}")
+        _send_and_wait(remaining, signal.SIGKILL, call, reserve)
+        if not call.remaining(reserve=reserve) or any(e.is_alive for e in remaining):
+            break
+    if remaining and (remaining := _remaining(process, known, call)):
         raise Failed(f"{pids(remaining)} still running after SIGKILL")
 
 

@@ -278,3 +278,14 @@ def test_missing_unit_probes_as_stopped_and_fails_start(service: Resource) -> No
     told = service.having(command="", unit="no-such-unit-here")
 
     assert [told.run(each).code for each in ("monitor", "start", "stop")] == [7, 5, 0]
+
+
+def test_stop_ends_a_process_that_keeps_forking(service: Resource) -> None:
+
+    script = "trap '' TERM; while :; do (sleep 0.01; sleep 5 &) & sleep 0.005; done"
+    service.having(command=f'sh -c "{script}"', url="").run("start")
+
+    outcome = service.run("stop", timeout=4)
+
+    assert (outcome.code, outcome.reason) == (0, "")
+    assert service.run("monitor").code == 7

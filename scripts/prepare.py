@@ -54,6 +54,7 @@ SERVICES = {
     "/usr/lib/drbd/crm-fence-peer.9.sh": "drbd-utils",
     "/usr/share/pam-configs/systemd": "libpam-systemd",
     "/usr/bin/pg_ctlcluster": "postgresql",
+    "/usr/bin/pgbackrest": "pgbackrest",
     "/usr/lib/ocf/resource.d/pacemaker/attribute": "pacemaker-resource-agents",
     "/usr/sbin/fence_dummy": "fence-agents",
     "/usr/bin/ipmi_sim": "openipmi",

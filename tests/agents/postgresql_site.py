@@ -9,6 +9,7 @@ import tempfile
 from pathlib import Path
 
 from clusterd.builtin_agents.postgresql.installation import Installation
+from clusterd.ocf.process import read_text
 from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
@@ -104,10 +105,46 @@ class Site:
                 if title in Path(f"/proc/{each.pid}/cmdline").read_text():
                     os.kill(each.pid, number)
 
+    def waiting_commits(self, node):
+        processes = Installation(str(self.data(node)), "", "", "").processes()
+        titles = (read_text(f"/proc/{each.pid}/cmdline") for each in processes)
+        return sum("INSERT waiting for" in each for each in titles)
+
     def crash(self, node):
         self.signal(node, signal.SIGSTOP)
         self.signal(node, signal.SIGKILL)
         self.must(node, "stop")
+
+    def back_up(self, node):
+        """Take a base backup from a running server, and return its directory."""
+        backup = self.directory / "backup"
+        words = ("--no-sync", "-c", "fast", "-d", self.conninfo(node))
+        self.program("pg_basebackup", *words, "-D", backup)
+        return backup
+
+    def snapshot(self, node):
+        """Copy a server's files as a snapshot of its disk would; return the copy."""
+        copy = self.directory / f"snapshot-{node}"
+        self.signal(node, signal.SIGSTOP)
+        subprocess.run(["cp", "-a", self.data(node), copy], check=True)
+        self.signal(node, signal.SIGCONT)
+        return copy
+
+    def restore(self, node, source):
+        shutil.rmtree(self.data(node))
+        source.rename(self.data(node))
+
+    def rehearse(self, node):
+        """Run a monitor with a rehearsal, and return its warnings without the delay."""
+        self.run(node, "monitor")
+        state = self.directory / f"{node}-run" / self.directory.name
+        state.with_name(f"{state.name}.rehearsed").unlink(missing_ok=True)
+        state.with_name(f"{state.name}.warning").write_text("0 True")
+        return self.run(node, "monitor").reason
+
+    @property
+    def outdated(self):
+        return set(self.cluster.replication().get("outdated", "").split())
 
     def wait(self, what, condition):
         wait_until(what, condition, timeout=TIMEOUT, interval=0.3)

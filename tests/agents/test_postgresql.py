@@ -1,7 +1,6 @@
 """The PostgreSQL agent with real servers; `--postgresql DIR` selects their version."""
 
 import contextlib
-import os
 import shutil
 import signal
 import subprocess
@@ -14,14 +13,6 @@ pytestmark = [pytest.mark.process, pytest.mark.light]
 
 UNACKNOWLEDGED = ("SET synchronous_commit = local", "INSERT INTO t VALUES (0)")
 TIMELINE = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int"
-
-
-@pytest.fixture(scope="module")
-def bindir(request):
-    found = request.config.getoption("--postgresql")
-    if found is None or os.geteuid() != 0:
-        pytest.skip("needs root and the package postgresql")
-    return found
 
 
 @pytest.fixture
@@ -59,6 +50,20 @@ def test_lagging_replica_is_promoted_only_with_every_commit(site):
     site.must("n3", "start")
     site.must("n2", "promote")
     site.must("n1", "start")
+    site.assert_complete()
+    # Both replicas were restarted, so a restore could have removed n1's last commit.
+    assert len(site.kept("n1")) == 1
+
+
+def test_unacknowledged_commit_of_a_crashed_primary_is_rewound(site):
+    site.settle()
+    site.signal("n1", signal.SIGSTOP, "walsender")
+    site.sql("n1", *UNACKNOWLEDGED)
+    site.crash("n1")
+
+    site.must("n2", "promote")
+    site.must("n1", "start")
+
     site.assert_complete()
     assert "rewinding" in site.log("n1")
     assert "copying" not in site.log("n1")
@@ -203,6 +208,7 @@ def test_replica_that_is_ahead_of_the_new_primary_is_rewound(site):
     site.must("n3", "stop")
     site.settle()
     site.must("n2", "stop")
+    site.run("n1", "monitor")  # It records how far n2 has come.
     site.must("n3", "start")
     site.sql("n1", *UNACKNOWLEDGED)
     site.wait("the row", lambda: site.sql("n3", "TABLE t"))
@@ -250,7 +256,7 @@ def test_forced_promotion_does_not_reuse_a_timeline(site):
 @pytest.mark.long
 def test_replicas_follow_across_a_timeline_that_a_failed_promotion_reserved(site):
     record = site.directory / "memory/.record"
-    record.write_text(record.read_text().replace(" 1 1 0\n", " 2 1 0\n"))
+    record.write_text(record.read_text().replace(" 1 1 0 ", " 2 1 0 "))
     site.crash("n1")
 
     site.must("n2", "promote")
@@ -327,29 +333,6 @@ def test_empty_source_replaces_no_database_and_a_stop_needs_no_password(bindir):
         site.assert_complete()
         del site.parameters["password"]
         site.must("n2", "stop")
-
-
-@pytest.mark.long
-def test_replica_keeps_what_a_primary_that_was_restored_in_its_absence_lacks(bindir):
-    with postgresql_site(bindir, "n1 n2") as site:
-        site.bootstrap()
-        site.must("n1", "demote")
-        subprocess.run(
-            ["cp", "-a", site.data("n1"), site.directory / "old"], check=True
-        )
-        site.must("n1", "promote")
-        site.write()
-        site.must("n2", "stop")
-        site.must("n1", "demote", "stop")
-        shutil.rmtree(site.data("n1"))
-        (site.directory / "old").rename(site.data("n1"))
-
-        site.must("n1", "start", "promote")
-        site.must("n2", "start")
-
-        site.rows = 0
-        site.assert_complete()
-        assert len(site.kept("n2")) == 1
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import hmac
 import os
+import re
 import stat
 import time
 from collections.abc import Mapping
@@ -11,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from clusterd.builtin_agents.postgresql.instance import (
+    FORMER,
     PORT,
     ROLE,
     Instance,
@@ -27,38 +29,70 @@ FROM pg_replication_slots WHERE slot_type = 'physical' AND slot_name ~ '^cluster
 )"""
 """Selects whether each slot is usable. On a former primary, an old `xmin` would keep
 the new primary from vacuuming."""
+_FUNCTIONS = (
+    *("pg_reload_conf()", "pg_hba_file_rules()", "pg_ls_dir(text, boolean, boolean)"),
+    *("pg_stat_file(text, boolean)", "pg_read_binary_file(text)"),
+    "pg_read_binary_file(text, bigint, bigint, boolean)",
+)
 _ROLE = f"""
 SET log_statement = none;
 SET session_replication_role = replica;  -- Fire no event trigger.
 DO $$ BEGIN CREATE ROLE {ROLE}; EXCEPTION WHEN duplicate_object THEN END $$ \\;
-ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{{}}' \\;
+ALTER ROLE {ROLE} LOGIN REPLICATION INHERIT PASSWORD '{{}}' VALID UNTIL 'infinity' \\;
 GRANT CONNECT ON DATABASE postgres TO {ROLE} \\;
 GRANT pg_monitor, pg_checkpoint TO {ROLE} \\;
 GRANT ALTER SYSTEM ON PARAMETER primary_conninfo TO {ROLE} \\;
-GRANT EXECUTE ON FUNCTION pg_reload_conf(), pg_ls_dir(text, boolean, boolean),
-    pg_stat_file(text, boolean), pg_read_binary_file(text),
-    pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
+GRANT EXECUTE ON FUNCTION {", ".join(_FUNCTIONS)} TO {ROLE};
 """
+_VERIFIER = f"""
+SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'
+    AND rolcanlogin AND rolreplication AND rolinherit
+    AND coalesce(rolvaliduntil, 'infinity') = 'infinity'
+    AND has_database_privilege(oid, 'postgres', 'CONNECT')
+    AND pg_has_role(oid, 'pg_monitor', 'USAGE')
+    AND pg_has_role(oid, 'pg_checkpoint', 'USAGE')
+    AND has_parameter_privilege(oid, 'primary_conninfo', 'ALTER SYSTEM')
+    AND (SELECT bool_and(has_function_privilege(pg_authid.oid, name, 'EXECUTE'))
+        FROM unnest(ARRAY{list(_FUNCTIONS)}) AS name)
+"""  # noqa: S608  # Only constants.
+"""Selects the role's stored password, but only if the role has all its rights."""
 _RULE_MARK = "  # Managed by clusterd, for "
 _SCRAM_ROUNDS = 4096
 
 
-def write_passfile(instance: Instance, password: str) -> None:
-    """Store the password where the server and the agent's clients read it."""
+def write_passfile(instance: Instance, password: str) -> bool:
+    """Store the password for the server and the agent; tell whether it has changed.
+
+    The former one is kept, because the role has it until the primary has changed that.
+    """
     escaped = password.replace("\\", "\\\\").replace(":", "\\:")
-    write_secret(instance.passfile, f"*:*:*:{ROLE}:{escaped}\n", instance.files.user)
+    old, new = instance.recall("pgpass"), f"*:*:*:{ROLE}:{escaped}\n"
+    if new != old:
+        if old:
+            write_secret(instance.passfile + FORMER, old, instance.files.user)
+        write_secret(instance.passfile, new, instance.files.user)
+    return new != old
 
 
 def update_role(instance: Instance, password: str) -> None:
     """Create or correct the role on the primary. No log gets the plain password."""
-    salt = os.urandom(16)
+    instance.sql(_ROLE.format(_verifier(password, os.urandom(16))))
+
+
+def is_role_correct(instance: Instance, password: str) -> bool:
+    """Tell whether the role has this password and all its rights. Raises Failed."""
+    stored = instance.sql(_VERIFIER)
+    salt = re.match(r"SCRAM-SHA-256\$\d+:([^$]+)", stored)
+    return salt is not None and stored == _verifier(password, base64.b64decode(salt[1]))
+
+
+def _verifier(password: str, salt: bytes) -> str:
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _SCRAM_ROUNDS)
     stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
     parts = (salt, stored, hmac.digest(salted, b"Server Key", "sha256"))  # RFC 5803.
-    verifier = "SCRAM-SHA-256${}:{}${}:{}".format(
+    return "SCRAM-SHA-256${}:{}${}:{}".format(
         _SCRAM_ROUNDS, *(base64.b64encode(each).decode() for each in parts)
     )
-    instance.sql(_ROLE.format(verifier))
 
 
 def update_rules(instance: Instance, path: str, *, resolves_all: bool) -> bool:
@@ -66,6 +100,8 @@ def update_rules(instance: Instance, path: str, *, resolves_all: bool) -> bool:
 
     A peer whose name does not resolve keeps its rules.
     """
+    if not instance.options.edit_hba:
+        return False
     with open(path, "rb", opener=open_file) as file:
         old, details = os.fsdecode(file.read()), os.fstat(file.fileno())
     lines, rules = old.splitlines(keepends=True), []

@@ -16,6 +16,8 @@ class Report(NamedTuple):
     is_standby: bool = False
     is_managed: bool = False
     is_used: bool = False
+    has_target: bool = False
+    """It is a backup that is yet to be recovered to a point in time."""
 
     @classmethod
     def parse(cls, text: str) -> Self:
@@ -24,7 +26,8 @@ class Report(NamedTuple):
         return cls(system, timeline, lsn, *map(bool, flags))
 
     def __str__(self) -> str:
-        return " ".join(str(int(each)) for each in self)
+        known = self if self.has_target else self[:-1]  # As version 0.5.0 expects.
+        return " ".join(str(int(each)) for each in known)
 
 
 def first_primary(
@@ -56,6 +59,9 @@ def first_primary(
                 f"{node} has a replicated database other than that of the source,"
                 f" {source}; correct parameter `source`, or move that data away"
             )
+    if restored := [each for each in copies if reports[each].has_target]:
+        why = f"{restored[0]} was restored to a point in time; make it the `source`"
+        return (source, "") if source in restored else ("", why)
 
     def rank(node: str) -> tuple[int, ...]:
         report = reports[node]

@@ -6,14 +6,18 @@ import re
 import shutil
 import stat
 import subprocess
-import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from clusterd.builtin_agents.postgresql.wal import Position, parse_lsn
-from clusterd.ocf.faults import BadArguments, Failed, NotInstalled
+from clusterd.builtin_agents.postgresql.wal import (
+    Position,
+    page_reaches,
+    parse_lsn,
+    timeline_ends,
+)
+from clusterd.ocf.faults import AgentFault, BadArguments, Failed, NotInstalled
 from clusterd.ocf.launch import owner
 from clusterd.ocf.process import Process, identify, read_text
 from clusterd.ocf.which import SEARCH, find_program
@@ -21,10 +25,15 @@ from clusterd.ocf.which import SEARCH, find_program
 OLDEST_VERSION = 15
 MANAGED = "clusterd.managed"
 """An empty file in a data directory that has been a primary or replica of the agent."""
+COPIES = "clusterd.copies"
+"""A file with the number of copies in a row after which the replica did not work."""
 STANDBY = "standby.signal"
-UNFINISHED = 0o720
+RECOVERY = "recovery.signal"
+BACKUP_LABEL = "backup_label"
+UNFINISHED, UNFINISHED_SHARED = 0o720, 0o752
 """The mode of the data directory during a repair. PostgreSQL refuses to start with it,
-and unlike a file, it is not removed by `pg_rewind`."""
+and unlike a file, it is not removed by `pg_rewind`. With the second one, `pg_rewind`
+creates files that the group can read."""
 LIMITS = {
     "max_connections": "max_connections",
     "max_worker_processes": "max_worker_processes",
@@ -35,11 +44,16 @@ LIMITS = {
 """The settings that a replica needs at least as high as its primary, each with its name
 in the control file."""
 _FIRST_USER_OID = 16384
+_END_OF_WAL = "error in WAL record|could not find (a valid record|file)"
 _DEBIAN = Path("/etc/postgresql")
 
 
 class NoResponse(Failed):
     """A program has timed out."""
+
+
+class NoConnection(Failed):
+    """`psql` could not connect, or has lost its connection."""
 
 
 class Control(NamedTuple):
@@ -88,7 +102,8 @@ class Installation(NamedTuple):
     @property
     def is_unfinished(self) -> bool:
         """Whether a repair is running or was interrupted."""
-        return self.has(".") and stat.S_IMODE(self.data.stat().st_mode) == UNFINISHED
+        modes = (UNFINISHED, UNFINISHED_SHARED)
+        return self.has(".") and stat.S_IMODE(self.data.stat().st_mode) in modes
 
     @property
     def has_database(self) -> bool:
@@ -137,7 +152,7 @@ class Installation(NamedTuple):
         """Start one of PostgreSQL's programs, with three pipes."""
         account = owner(self.user)
         return subprocess.Popen(  # noqa: S603  # No shell.
-            [f"{self.bindir}/{program}", *words],
+            [Path(self.bindir, program), *words],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
@@ -161,7 +176,10 @@ class Installation(NamedTuple):
                 raise NoResponse(f"no response within {seconds:g} s") from None
         if process.returncode:
             last = " ".join(errors.splitlines()[-4:])
-            raise Failed(" ".join(last.split())[:400] or f"{program} failed")
+            fault = (
+                NoConnection if (program, process.returncode) == ("psql", 2) else Failed
+            )
+            raise fault(" ".join(last.split())[:400] or f"{program} failed")
         return output.strip()
 
     def setting(self, name: str) -> str:
@@ -190,15 +208,57 @@ class Installation(NamedTuple):
             limits={k: int(fields[f"{v} setting"]) for k, v in LIMITS.items()},
         )
 
-    def has_wal_page(self, end: Position, control: Control) -> bool:
-        """Tell whether the last page of the WAL up to `end` has been written here."""
-        page = (end.lsn - 1) // control.page_size * control.page_size
-        number, offset = divmod(page & 0xFFFFFFFF, control.segment_size)
-        path = self.data / f"pg_wal/{end.timeline:08X}{page >> 32:08X}{number:08X}"
+    def timeline_ends(self, current: Position) -> dict[int, int]:
+        """Return where each timeline ends, if the server's WAL ends at `current`."""
+        history = self.read(f"pg_wal/{current.timeline:08X}.history")
+        return timeline_ends(history, current)
+
+    def has_wal(self, end: Position, control: Control) -> bool:
+        """Tell whether the last page of the WAL up to `end` is written that far."""
+        address = (end.lsn - 1) // control.page_size * control.page_size
+        path = self._wal_file(Position(end.timeline, address), control)
         with self.as_owner(), suppress(FileNotFoundError), path.open("rb") as file:
-            file.seek(offset + 8)  # A page's header has its own address here.
-            return int.from_bytes(file.read(8), sys.byteorder) == page
+            file.seek(address % control.segment_size)
+            return page_reaches(file.read(control.page_size), address, end.lsn)
         return False
+
+    def may_have_commit(self, after: Position, control: Control) -> bool:
+        """Tell whether the stopped server's WAL may have a commit after that record."""
+        if not self._wal_file(after, control).exists():
+            return True
+        words = (
+            *("--path", f"{self.datadir}/pg_wal", "--rmgr=Transaction"),
+            f"--timeline={after.timeline}",
+            f"--start={after.lsn >> 32:X}/{after.lsn & 0xFFFFFFFF:X}",
+        )
+        with suppress(OSError), self.spawn("pg_waldump", *words) as process:
+            if any(
+                re.search("desc: (COMMIT|PREPARE)", e) for e in process.stdout or ()
+            ):
+                process.kill()
+                return True
+            # It reports the end of the WAL as an error.
+            return not re.search(_END_OF_WAL, process.communicate()[1])
+        return True
+
+    def _wal_file(self, place: Position, control: Control) -> Path:
+        number = (place.lsn & 0xFFFFFFFF) // control.segment_size
+        return (
+            self.data / f"pg_wal/{place.timeline:08X}{place.lsn >> 32:08X}{number:08X}"
+        )
+
+    def socket(self) -> str:
+        """Return the connection parameters of the running server. Raises Failed."""
+        lines = read_text(f"{self.datadir}/postmaster.pid").splitlines()
+        if len(lines) < 5:
+            raise Failed("the server has no socket yet")
+        return f"host='{lines[4] or 'localhost'}' port={lines[3]}"
+
+    def ping(self, seconds: int = 3) -> int:
+        """Return 0 if the server accepts connections, and 1 if it rejects them all."""
+        where = f"{self.socket()} dbname=postgres"
+        with self.spawn("pg_isready", f"--timeout={seconds}", "-qd", where) as process:
+            return process.wait()
 
     def lack_of_space(self) -> str:
         """Say if a file system has no room for a WAL file of the default size."""
@@ -239,11 +299,15 @@ def find_installation(
     datadir: str, config: str, bindir: str, user: str
 ) -> Installation:
     """Complete the parameters that are empty. Raises NotInstalled or BadArguments."""
-    debian = {_data_directory(e): e for e in _DEBIAN.glob("*/*/postgresql.conf")}
+    debian = {
+        _data_directory(each, bindir, user): each
+        for each in _DEBIAN.glob("*/*/postgresql.conf")
+    }
     debian.pop("", None)
     datadir = os.path.realpath(
         datadir
-        or (config and (_data_directory(Path(config)) or str(Path(config).parent)))
+        or (config and _data_directory(Path(config), bindir, user))
+        or (config and str(Path(config).parent))
         or _only_data_directory(list(debian))
     )
     version, log = read_text(f"{datadir}/PG_VERSION").strip(), ""
@@ -264,7 +328,15 @@ def find_installation(
     return Installation(datadir, config, bindir, user, log)
 
 
-def _data_directory(config: Path) -> str:
+def _data_directory(config: Path, bindir: str, user: str) -> str:
+    """Return the setting `data_directory`; empty if there is none."""
+    with suppress(AgentFault, OSError, KeyError):
+        version = config.parts[-3] if config.is_relative_to(_DEBIAN) else ""
+        programs = bindir or _program_directory(version)
+        server = Installation(str(config.parent), str(config), programs, user)
+        directory = server.setting("data_directory")
+        return "" if directory == server.datadir else os.path.realpath(directory)
+    # A stop must also work with an error in the file, or without the programs.
     found = re.findall(r"(?m)^\s*data_directory\s*=?\s*'(.*?)'", read_text(str(config)))
     return os.path.realpath(found[-1]) if found else ""
 
@@ -274,6 +346,8 @@ def _only_data_directory(debian: list[str]) -> str:
     found = debian or [str(e) for e in (*home.glob("data"), *home.glob("*/data"))]
     # The package of another major version creates another cluster.
     found = [each for each in found if Path(each, MANAGED).exists()] or found
+    if not found and home.is_dir():  # SUSE creates it only at the first start.
+        return str(home / "data")
     if not found:
         raise NotInstalled(
             "no PostgreSQL data directory found; install PostgreSQL, or set parameter"

@@ -6,9 +6,14 @@ import threading
 import time
 import zlib
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from typing import Any, NamedTuple, TypeVar
 
-from clusterd.builtin_agents.postgresql.installation import LIMITS, Installation
+from clusterd.builtin_agents.postgresql.installation import (
+    LIMITS,
+    Installation,
+    NoConnection,
+)
 from clusterd.builtin_agents.postgresql.wal import (
     Lineage,
     Position,
@@ -26,7 +31,11 @@ from clusterd.ocf.replication import Record
 PORT = 5432
 ROLE = "clusterd"
 """The database role by which the members connect to each other."""
+FORMER = "-former"
+"""The suffix of the file with the password from before the last change."""
 QUERY_SECONDS = 8.0
+_REPLICATION = " replication=database"
+"""Clients can use up `max_connections`, but not `max_wal_senders`."""
 _PEER_SECONDS = 3.0
 _SCORE = 100
 _SESSION = (
@@ -38,6 +47,7 @@ _IDENTIFY = """
 SELECT json_build_object(
     'is_standby', pg_is_in_recovery(),
     'received', pg_last_wal_receive_lsn() - '0/0',
+    'uptime', extract(epoch FROM now() - pg_postmaster_start_time()),
     'conninfo', current_setting('primary_conninfo'));
 IDENTIFY_SYSTEM;
 """
@@ -49,7 +59,7 @@ SELECT json_build_object(
         ORDER BY substr(name, 9) LIMIT 1),
     'slots', (SELECT json_object_agg(slot_name, restart_lsn) FROM pg_replication_slots),
     'settings', (SELECT json_object_agg(name, setting) FROM pg_settings
-        WHERE name LIKE 'max%'))
+        WHERE name LIKE 'max%' OR name = 'server_version_num'))
 """
 
 T = TypeVar("T")
@@ -62,6 +72,7 @@ class Options(NamedTuple):
     source: str
     write_alone: bool
     max_lag: float
+    edit_hba: bool = True
 
 
 class Identity(NamedTuple):
@@ -71,8 +82,10 @@ class Identity(NamedTuple):
     position: Position
     is_standby: bool
     is_exact: bool
-    """False while a replica that has just started has not read all its own WAL."""
+    """False while a replica that has just started has not read all its own WAL, or
+    has WAL of a timeline that it has yet to replay."""
     conninfo: str
+    uptime: float
 
 
 class Upstream(NamedTuple):
@@ -82,6 +95,8 @@ class Upstream(NamedTuple):
     oldest_file: str
     slots: dict[str, str | None]
     limits: dict[str, int]
+    version: int
+    """The major version."""
 
 
 class Instance:
@@ -94,6 +109,8 @@ class Instance:
         self.node = this_member(members, call).name
         self.peers = frozenset(self.members) - {self.node}
         self.passfile = call.file("pgpass")
+        self._has_former_password: set[str] = set()
+        self._is_crowded = False
 
     def recall(self, name: str) -> str:
         """Return a state file of this instance; empty if there is none."""
@@ -114,6 +131,14 @@ class Instance:
         self.remember(name, f"{time.monotonic()} {value}")
         return 0.0
 
+    def age(self, name: str) -> float:
+        """Return the seconds since the last `stamp(name)`; infinite without one."""
+        return time.monotonic() - float(self.recall(name) or "-inf")
+
+    def stamp(self, name: str) -> None:
+        """Store the current time in a state file."""
+        self.remember(name, str(time.monotonic()))
+
     def set_score(self, *, is_eligible: bool) -> None:
         """Offer this instance for a promotion, or withdraw it. Raises Failed."""
         if self.recall("score") != str(is_eligible) or self.call.is_probe:
@@ -128,11 +153,11 @@ class Instance:
         member = self.members[node]
         return f"host={member.address} port={member.port or PORT}"
 
-    @property
-    def login(self) -> str:
-        """The connection parameters for any other member."""
+    def login(self, node: str) -> str:
+        """Return the connection parameters for a peer, apart from its endpoint."""
+        passfile = self.passfile + (FORMER if node in self._has_former_password else "")
         return (
-            f"user={ROLE} passfile='{self.passfile}' connect_timeout=2"
+            f"user={ROLE} passfile='{passfile}' connect_timeout=2"
             " tcp_user_timeout=5000 keepalives_idle=2 keepalives_interval=1"
             " options='-c tcp_user_timeout=5000 -c tcp_keepalives_idle=2"
             " -c tcp_keepalives_interval=1'"
@@ -141,12 +166,9 @@ class Instance:
     def conninfo(self, node: str = "") -> str:
         """Return how the agent connects to a peer, or to the local server."""
         if node:
-            where = f"{self.login} {self.endpoint(node)}"
+            where = f"{self.login(node)} {self.endpoint(node)}"
         else:
-            lines = read_text(f"{self.files.datadir}/postmaster.pid").splitlines()
-            if len(lines) < 5:
-                raise Failed("the server has no socket yet")
-            where = f"host='{lines[4] or 'localhost'}' port={lines[3]}"
+            where = self.files.socket() + (_REPLICATION if self._is_crowded else "")
         return f"{where} dbname=postgres application_name=clusterd"
 
     def sql(
@@ -158,26 +180,51 @@ class Instance:
         is_replication: bool = False,
     ) -> str:
         """Run statements on a peer, or on the local server. Raises Failed."""
-        # Waiting commits can use up `max_connections`, but not `max_wal_senders`.
-        more = "replication=database" if node or is_replication else ""
-        words = ("-XAtqw", "--set=ON_ERROR_STOP=1", f"{self.conninfo(node)} {more}")
-        seconds = seconds or (_PEER_SECONDS if node else QUERY_SECONDS)
-        return self.files.run("psql", *words, text=_SESSION + text, seconds=seconds)
 
-    def query(self, text: str, node: str = "") -> Any:
+        def run() -> str:
+            more = _REPLICATION if node or is_replication else ""
+            words = ("-XAtqw", "--set=ON_ERROR_STOP=1", self.conninfo(node) + more)
+            limit = seconds or (_PEER_SECONDS if node else QUERY_SECONDS)
+            return self.files.run("psql", *words, text=_SESSION + text, seconds=limit)
+
+        try:
+            return run()
+        except NoConnection as error:
+            if not self._switch_login(node, str(error)):
+                raise
+            with suppress(NoConnection):
+                return run()
+            self._switch_login(node, str(error))
+            raise
+
+    def _switch_login(self, node: str, error: str) -> bool:
+        """Change to the other way of logging in; tell whether there is one."""
+        if not node:
+            self._is_crowded = not self._is_crowded
+            return True
+        # The peer may not have replayed the change of the password.
+        if "password retrieved from" not in error or not self.recall(f"pgpass{FORMER}"):
+            return False
+        self._has_former_password ^= {node}
+        return True
+
+    def query(self, text: str, node: str = "", *, seconds: float = 0.0) -> Any:
         """Return the result of a statement that selects one JSON value."""
-        return json.loads(self.sql(text, node))
+        return json.loads(self.sql(text, node, seconds=seconds))
 
     def identify(self, node: str = "") -> Identity:
         """Ask a server how much WAL it has on disk. Raises Failed."""
         first, second = self.sql(_IDENTIFY, node, is_replication=True).split("\n")
         found, (system, timeline, lsn, _) = json.loads(first), second.split("|")
+        position, received = Position(int(timeline), parse_lsn(lsn)), found["received"]
+        has_read_all = received is not None and received <= position.lsn
         return Identity(
             system=int(system),
-            position=Position(int(timeline), parse_lsn(lsn)),
+            position=position,
             is_standby=found["is_standby"],
-            is_exact=not found["is_standby"] or found["received"] is not None,
+            is_exact=not found["is_standby"] or has_read_all,
             conninfo=found["conninfo"],
+            uptime=found["uptime"],
         )
 
     def replicas(self, record: Record) -> tuple[dict[str, Identity], dict[str, str]]:
@@ -212,6 +259,7 @@ class Instance:
             oldest_file=facts["oldest"],
             slots=facts["slots"] or {},
             limits={name: int(facts["settings"][name]) for name in LIMITS},
+            version=int(facts["settings"]["server_version_num"]) // 10000,
         )
 
 

@@ -4,6 +4,7 @@ import json
 import re
 import time
 from collections.abc import Iterator
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 
 from clusterd.builtin_agents.postgresql.election import wanted_replicas
@@ -16,7 +17,7 @@ from clusterd.builtin_agents.postgresql.settings import (
     stored_standby_names,
 )
 from clusterd.builtin_agents.postgresql.status import ServerStatus, read_status
-from clusterd.builtin_agents.postgresql.wal import Lineage
+from clusterd.builtin_agents.postgresql.wal import Lineage, Position, locate
 from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.replication import (
     Nodes,
@@ -28,6 +29,8 @@ from clusterd.ocf.replication import (
 )
 
 _VERIFY_SECONDS = 2.0
+_RECORD_SECONDS = 10.0
+"""How often the acknowledged position is recorded while it advances."""
 _COMMIT = "SELECT pg_logical_emit_message(true, 'clusterd', '');"
 _HAS_WAITER = "SELECT true FROM pg_stat_activity WHERE wait_event = 'SyncRep' LIMIT 1;"
 
@@ -43,8 +46,6 @@ def check_primary(
         if each.replayed < due:
             activity = "receiving" if node in lagging else "replaying"
             yield f"the replica on {node} is {behind} in {activity} WAL"
-    if (level := status.settings["synchronous_commit"]) not in ("on", "remote_apply"):
-        yield f"`synchronous_commit` is {level}, so a failover can lose commits"
     update_replicas(instance, record, status, lagging)
     if not streaming and not instance.options.write_alone:
         is_copied = any(each.state in ("backup", "catchup") for each in status.senders)
@@ -84,13 +85,16 @@ def update_replicas(
     values = {status.settings[STANDBY_NAMES], stored_standby_names(instance) or ""}
     if "" in values:
         instance.remember("alone", "true")
-    is_trusted = all(_names_only(each, record.synchronous) for each in values)
+    is_trusted = record.outdated.isdisjoint(record.synchronous) and all(
+        _names_only(each, record.synchronous) for each in values
+    )
     new = replace(
         record,
         synchronous=record.synchronous if is_trusted else frozenset(),
         copies=1,
         connected=streaming,
         required=int(not instance.options.write_alone),
+        outdated=frozenset(),
     )
     is_configured = values == {standby_names(wanted)}
     steps = steps_to(wanted, recorded=new.synchronous, is_configured=is_configured)
@@ -98,6 +102,9 @@ def update_replicas(
         counted = (n for n, e in status.streaming(instance).items() if e.priority)
         required = int(bool(status.settings[STANDBY_NAMES]))
         new, steps = replace(new, connected=frozenset(counted), required=required), []
+    is_routine = new == record and not steps
+    if not is_routine or instance.age("recorded") > _RECORD_SECONDS:
+        new = replace(new, data=str(_with_acknowledged(instance, record, status)))
     for step, nodes in steps:
         if step is Step.RECORD:
             record = new = store_record(replace(new, synchronous=nodes))
@@ -106,7 +113,31 @@ def update_replicas(
         elif not (nodes <= streaming and _verify(instance, nodes)):
             break
     if new != record:
-        store_record(new)
+        instance.stamp("recorded")
+        with suppress(Failed) if is_routine else nullcontext():
+            store_record(new)
+
+
+def _with_acknowledged(
+    instance: Instance, record: Record, status: ServerStatus
+) -> Lineage:
+    """Return the lineage with the position that the synchronous replicas have reached.
+
+    The slot of one that has just left has its last position, so that is exact.
+    """
+    lineage, streaming = Lineage.parse(record.data), status.streaming(instance)
+    found = [] if record.synchronous else [status.lsn]
+    for node in record.synchronous:
+        if sender := streaming.get(node):
+            found += [sender.flushed, sender.replayed]
+        elif node in record.connected:
+            found.append((status.retained or {}).get(replica_name(node), 0))
+    # Only at a page boundary can a flush end within a record, which a restart drops.
+    page = int(status.settings["wal_block_size"])
+    if not (lsn := max((each for each in found if each % page), default=0)):
+        return lineage
+    ends = instance.files.timeline_ends(Position(lineage.timeline, lsn))
+    return lineage._replace(acknowledged=max(lineage.acknowledged, locate(lsn, ends)))
 
 
 def _names_only(setting: str, nodes: Nodes) -> bool:
@@ -185,4 +216,6 @@ def record_shutdown(instance: Instance) -> None:
     ):
         record = replace(record, synchronous=complete, copies=len(complete))
     lineage = Lineage.parse(record.data)._replace(shutdown=control.end.lsn)
+    if complete or not record.synchronous:
+        lineage = lineage._replace(acknowledged=control.end)
     store_record(replace(record, data=str(lineage)))

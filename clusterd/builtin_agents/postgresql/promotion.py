@@ -3,10 +3,18 @@
 import time
 from collections.abc import Mapping
 from dataclasses import replace
+from math import inf
+from typing import NamedTuple
 
 from clusterd.builtin_agents.postgresql.access import update_role, update_slots
+from clusterd.builtin_agents.postgresql.archive import reserve_timelines
 from clusterd.builtin_agents.postgresql.election import Report, first_primary
-from clusterd.builtin_agents.postgresql.installation import MANAGED, STANDBY
+from clusterd.builtin_agents.postgresql.installation import (
+    COPIES,
+    MANAGED,
+    RECOVERY,
+    STANDBY,
+)
 from clusterd.builtin_agents.postgresql.instance import (
     Identity,
     Instance,
@@ -15,6 +23,14 @@ from clusterd.builtin_agents.postgresql.instance import (
 )
 from clusterd.builtin_agents.postgresql.primary import update_replicas
 from clusterd.builtin_agents.postgresql.replica import low_limits
+from clusterd.builtin_agents.postgresql.restore import (
+    GONE_BACK,
+    has_acknowledged_wal,
+    has_recovery_target,
+    is_backup,
+    report_outdated,
+    restore_advice,
+)
 from clusterd.builtin_agents.postgresql.server import (
     is_ready,
     last_error,
@@ -28,7 +44,7 @@ from clusterd.builtin_agents.postgresql.settings import (
     replica_settings,
 )
 from clusterd.builtin_agents.postgresql.status import read_status
-from clusterd.builtin_agents.postgresql.wal import Lineage
+from clusterd.builtin_agents.postgresql.wal import Lineage, Position
 from clusterd.ocf.board import Board
 from clusterd.ocf.cluster_tool import require_tool
 from clusterd.ocf.faults import Failed
@@ -39,6 +55,8 @@ TOPIC = "postgresql"
 _ELECTION_SECONDS = 20.0
 """After this, the promotion fails, and the cluster tries another instance."""
 _REPLICA_SECONDS = 2.0
+_SICK_SECONDS = 20.0
+"""How long a primary that has failed its monitor leaves the role to a replica."""
 _TIMELINES_MAX = 1000
 _END_CONFLICTS = """
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
@@ -47,6 +65,22 @@ WHERE backend_type = 'client backend' AND pid != pg_backend_pid() AND EXISTS (
     AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict'))
 """
 """Ends the sessions of a replica if one of them delays its WAL replay."""
+
+
+class _Candidate(NamedTuple):
+    """The local server just before its promotion, and the replicas that run."""
+
+    own: Identity
+    replicas: dict[str, Identity]
+    is_complete: bool
+    """It has every acknowledged commit, as far as the record shows."""
+
+
+def has_successor(record: Record) -> bool:
+    """Tell whether a replica could be promoted if the primary failed now."""
+    return record.is_covered_by(
+        (record.connected & record.available) - {record.primary}
+    )
 
 
 def update_score(instance: Instance, record: Record, *, is_usable: bool = True) -> str:
@@ -63,10 +97,16 @@ def update_score(instance: Instance, record: Record, *, is_usable: bool = True) 
         return why
     if (board := Board(instance.call, TOPIC)).told:
         board.withdraw()
-    if not is_usable:
+    is_yielding = (
+        record.primary == instance.node and instance.age("sick") < _SICK_SECONDS
+    )
+    if not is_usable or (is_yielding and has_successor(record)):
         instance.set_score(is_eligible=False)
     elif instance.recall("score") != "True" or instance.call.is_probe:
-        is_known = files.has(MANAGED) or record.primary == instance.node
+        is_known = files.has(MANAGED) or instance.node in {
+            record.primary,
+            *record.outdated,
+        }
         instance.set_score(is_eligible=is_known and _has_database(instance, record))
     return ""
 
@@ -81,7 +121,8 @@ def _elect_first_primary(instance: Instance) -> tuple[str, str]:
     if files.has_database:
         control = files.control()
         end = control.end
-        if files.has(STANDBY):
+        has_target = has_recovery_target(files)
+        if not has_target and (files.has(STANDBY) or is_backup(files)):
             if not is_ready(instance) or not (own := instance.identify()).is_exact:
                 return "", "the server is still reading its WAL"
             end = own.position
@@ -91,6 +132,7 @@ def _elect_first_primary(instance: Instance) -> tuple[str, str]:
             files.has(STANDBY),
             files.has(MANAGED),
             control.is_used,
+            has_target,
         )
     board.tell(str(report))
     reports = {node: Report.parse(text) for node, text in board.read().items()}
@@ -102,13 +144,22 @@ def promote(instance: Instance, password: str) -> None:
     record, files = read_record(), instance.files
     if not _has_database(instance, record):
         raise Failed(f"{files.data} does not have the cluster's database")
+    is_chosen = not record.revision or instance.node in record.forced
     if not record.revision:
         record = _first_record(instance)
     files.setting("port")  # With an error in its files, a server loads no new setting.
-    if record.primary == instance.node and not files.has(STANDBY):
+    if has_recovery_target(files):
+        if not is_chosen:
+            raise Failed(restore_advice(instance))
+        record, replicas = _end_recovery(instance, record, _recover_to_target(instance))
+    elif record.primary == instance.node and not (
+        files.has(STANDBY) or is_backup(files)
+    ):
         record, replicas = _restart_primary(instance, record)
     else:
         record, replicas = _promote_replica(instance, record)
+    instance.remember("sick", "")
+    files.remove(COPIES)
     instance.remember("samples", "")
     update_slots(instance, read_status(instance).slots)
     endpoint = instance.endpoint(instance.node)
@@ -156,13 +207,14 @@ def _restart_primary(
         return record, replicas
     control, lineage = files.control(), Lineage.parse(record.data)
     is_behind = control.end.timeline != lineage.timeline or any(
-        each.position > control.end and not files.has_wal_page(each.position, control)
+        each.position > control.end and not files.has_wal(each.position, control)
         for each in replicas.values()
     )
+    is_behind |= not has_acknowledged_wal(files, control, lineage)
     is_verified = control.end.lsn == lineage.shutdown or record.is_covered_by(
         frozenset(replicas)
     )
-    if is_verified and not is_behind:
+    if is_verified and not is_behind and instance.node not in record.outdated:
         record = store_record(replace(record, data=str(lineage._replace(shutdown=0))))
         start_server(instance, None)
         return record, replicas
@@ -177,47 +229,87 @@ def _promote_replica(
     files = instance.files
     if running_server(instance.call) is None or not files.has(STANDBY):
         start_server(instance, "")
-    own, replicas = _catch_up(instance, record)
+    return _end_recovery(instance, record, _catch_up(instance, record))
+
+
+def _recover_to_target(instance: Instance) -> _Candidate:
+    """Replay a restored backup until it pauses at its recovery target."""
+
+    def has_paused() -> bool:
+        _require_server(instance)
+        status = read_status(instance)
+        if low_limits(instance, status):
+            start_server(instance, "", stops_at_target=True)
+            return False
+        return bool(status.is_paused)
+
+    start_server(instance, "", stops_at_target=True)
+    if not poll(has_paused, instance.call.remaining(reserve=10.0)):
+        raise Failed("the recovery has not reached its target; raise the timeout")
+    return _Candidate(instance.identify(), {}, is_complete=False)
+
+
+def _end_recovery(
+    instance: Instance, record: Record, candidate: _Candidate
+) -> tuple[Record, dict[str, Identity]]:
+    """Reserve a timeline, begin it, and record this server as the primary."""
+    files, (own, replicas, _) = instance.files, candidate
     complete = frozenset(n for n, e in replicas.items() if e.position == own.position)
     lineage, current = Lineage.parse(record.data), own.position.timeline
     known = (int(each.stem, 16) for each in files.data.glob("pg_wal/????????.history"))
     timeline = max(lineage.timeline, current, *known) + 1
-    lineage = lineage._replace(timeline=timeline, shutdown=0)
-    if not record.is_covered_by(frozenset((instance.node, *replicas))):
+    if not candidate.is_complete:
         lineage = lineage._replace(complete_from=timeline)
-    elif record.primary == instance.node and not record.is_covered_by(
-        frozenset(replicas)
-    ):
+    elif not _is_verified(instance, record, candidate):
         unverified = {*lineage.unverified, *range(current, timeline)}
         lineage = lineage._replace(
             unverified=tuple(sorted(unverified)[-_TIMELINES_MAX:])
         )
+    lineage = lineage._replace(timeline=timeline, shutdown=0)
     record = store_record(replace(record, data=str(lineage)))
-    # PostgreSQL takes the first number without a history file. If two servers took the
-    # same, neither replication nor `pg_rewind` would notice that they have diverged.
-    for skipped in range(current + 1, timeline):
-        if not files.has(name := f"pg_wal/{skipped:08X}.history"):
-            files.write(name, "# Reserved by another server.\n")
+    reserve_timelines(files, range(current + 1, timeline), lineage)
     instance.sql("SELECT pg_promote(false)")
 
     def has_ended_recovery() -> bool:
         _require_server(instance)
-        if files.has(STANDBY):
+        if is_recovering := files.has(STANDBY) or files.has(RECOVERY):
             instance.sql(_END_CONFLICTS)
-        return not files.has(STANDBY) and not read_status(instance).is_standby
+        return not is_recovering and not read_status(instance).is_standby
 
     poll(has_ended_recovery, instance.call.remaining(reserve=2.0))
     own = instance.identify()  # The history files in an archive can raise the timeline.
     if own.is_standby or own.position.timeline < timeline:
         raise Failed(f"the server has not begun timeline {timeline}")
+    lineage = lineage._replace(timeline=own.position.timeline)
+    if not candidate.is_complete:
+        lineage = lineage._replace(acknowledged=Position(lineage.timeline, 0))
     new = replace(
         record,
         primary=instance.node,
         synchronous=complete,
         copies=1,
-        data=str(lineage._replace(timeline=own.position.timeline)),
+        data=str(lineage),
+        outdated=frozenset(),
     )
     return store_record(new), replicas
+
+
+def _is_verified(instance: Instance, record: Record, candidate: _Candidate) -> bool:
+    """Tell whether an unnoticed restore of a disk cannot have removed a commit.
+
+    The acknowledged position is exact only for a replica that the primary saw leave.
+    Any other must have run without a restart since it last followed the primary.
+    """
+    own, replicas, _ = candidate
+    if record.primary == instance.node:
+        return record.is_covered_by(frozenset(replicas))
+    lineage, followed = Lineage.parse(record.data), instance.age("followed")
+    if lineage.shutdown and own.position >= (lineage.timeline, lineage.shutdown):
+        return True
+    relied_on = (record.synchronous & record.connected) - record.outdated
+    if instance.node in relied_on and followed == inf:
+        return False
+    return all(e.uptime > followed for n, e in replicas.items() if n in relied_on)
 
 
 def _require_server(instance: Instance) -> None:
@@ -225,9 +317,7 @@ def _require_server(instance: Instance) -> None:
         raise Failed(f"the server has exited{last_error(instance)}")
 
 
-def _catch_up(
-    instance: Instance, record: Record
-) -> tuple[Identity, dict[str, Identity]]:
+def _catch_up(instance: Instance, record: Record) -> _Candidate:
     """Stream from the most advanced synchronous replica until none is ahead.
 
     The former primary no longer runs, so no replica acknowledges anything meanwhile.
@@ -260,12 +350,27 @@ def _catch_up(
                     settings = replica_settings(instance, source := best)
                     alter_system(instance, settings | {"primary_slot_name": ""})
             elif not (why := _uncovered(instance, record, compared, errors)):
-                return own, replicas
+                return _checked(instance, record, own, replicas)
         if time.monotonic() > deadline or not instance.call.remaining(reserve=2.0):
             raise Failed(why)
         if is_ready(instance):
             instance.sql(_END_CONFLICTS)
         time.sleep(0.05)
+
+
+def _checked(
+    instance: Instance, record: Record, own: Identity, replicas: dict[str, Identity]
+) -> _Candidate:
+    """Compare the most advanced server with the record. Raises Failed."""
+    servers = frozenset((instance.node, *replicas))
+    ends = instance.files.timeline_ends(own.position)
+    has_gone_back = not Lineage.parse(record.data).is_reached_by(ends)
+    if has_gone_back and instance.node not in record.forced:
+        report_outdated(record, servers & {record.primary, *record.synchronous})
+        raise Failed(GONE_BACK)
+    return _Candidate(
+        own, replicas, record.is_covered_by(servers) and not has_gone_back
+    )
 
 
 def _uncovered(
@@ -275,5 +380,7 @@ def _uncovered(
     servers = frozenset((instance.node, *compared))
     if instance.node in record.forced or record.is_covered_by(servers):
         return ""
+    if outdated := sorted(servers & record.outdated):
+        return f"the data on {', '.join(outdated)} was restored, and may lack commits"
     node = min(record.synchronous - servers, default=record.primary)
     return f"{node} may have more commits: {errors.get(node, 'it is not available')}"

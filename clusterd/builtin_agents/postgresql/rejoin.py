@@ -16,9 +16,12 @@ from pathlib import Path
 from typing import NoReturn
 
 from clusterd.builtin_agents.postgresql.installation import (
+    BACKUP_LABEL,
+    COPIES,
     MANAGED,
     STANDBY,
     UNFINISHED,
+    UNFINISHED_SHARED,
     Installation,
     sync,
 )
@@ -28,7 +31,9 @@ from clusterd.builtin_agents.postgresql.instance import (
     Upstream,
     replica_name,
 )
+from clusterd.builtin_agents.postgresql.restore import has_recovery_target, is_backup
 from clusterd.builtin_agents.postgresql.server import (
+    last_error,
     prepare_start,
     recover_from_crash,
     require_stopped,
@@ -53,6 +58,8 @@ from clusterd.ocf.safe_files import rename_entry, replace_file
 
 _OWN_FILES = (".conf", ".crt", ".key")
 _CHECKPOINT_SECONDS = 3600.0
+_COPIES_MAX = 3
+_SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 
 
 def main() -> NoReturn:
@@ -83,7 +90,9 @@ def _upstream_if_needed(instance: Instance, record: Record) -> Upstream | None:
     try:
         return instance.upstream(record)
     except Failed:
-        if not files.has_database or not files.has(STANDBY):
+        if not files.has_database or not (files.has(STANDBY) or is_backup(files)):
+            raise
+        if has_recovery_target(files):  # The operator may yet choose this restore.
             raise
         if Lineage.parse(record.data).system not in (0, files.control().system):
             raise
@@ -114,6 +123,13 @@ def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
         return
     require_stopped(files)
     require_mounted(files.data)
+    _require_version(files, record, upstream)
+    copies = int(files.read(COPIES) or 0) if files.has_database else 0
+    if copies >= _COPIES_MAX:
+        raise Failed(
+            f"it needs a repair again after {copies} copies{last_error(instance)};"
+            f" correct the cause, and remove {files.data / COPIES}"
+        )
     if not files.is_unfinished and (lack := files.lack_of_space()):
         raise Failed(lack)
     instance.set_score(is_eligible=False)
@@ -127,14 +143,16 @@ def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
         _require_one_directory(files)
         instance.upstream(record)  # Delete nothing if the primary has gone meanwhile.
         if repair is Repair.KEEP_AND_COPY:
+            _require_room(instance, record.primary)
             _keep(files)
         _copy(instance, record.primary)
+        copies += 1
+    files.write(COPIES, str(copies))
     for name, text in json.loads(read_text(saved) or "{}").items():
         files.write(name, text)
     files.write(STANDBY)
     instance.remember("obstacle", "")
-    has_group_access = (files.data / "PG_VERSION").stat().st_mode & stat.S_IRGRP
-    _set_mode(files, 0o750 if has_group_access else 0o700)
+    _set_mode(files, 0o750 if _has_group_access(files) else 0o700)
     remove(saved)
 
 
@@ -144,17 +162,47 @@ def _needed_repair(instance: Instance, record: Record, upstream: Upstream) -> Re
         return Repair.COPY
     if not files.has_database:
         raise Failed(f"{files.data} is not empty, but has no database; move it away")
-    control = files.control()
+    control, lineage = files.control(), Lineage.parse(record.data)
     data = LocalData(
         system=control.system,
         end=control.end,
-        is_standby=files.has(STANDBY),
+        is_standby=files.has(STANDBY) or is_backup(files),
         is_shut_down=control.state == "shut down",
         is_managed=files.has(MANAGED),
         wrote_alone=stored_standby_names(instance) == "",
     )
     obstacle = Obstacle.__members__.get(instance.recall("obstacle"))
-    return choose_repair(data, Lineage.parse(record.data), upstream.ends, obstacle)
+    repair = choose_repair(data, lineage, upstream.ends, obstacle)
+    shared = upstream.ends.get(data.end.timeline)
+    if repair is Repair.KEEP_AND_COPY and shared and not data.is_standby:
+        has_commits = files.may_have_commit(data.end._replace(lsn=shared), control)
+        data = data._replace(has_own_commits=has_commits)
+    return choose_repair(data, lineage, upstream.ends, obstacle)
+
+
+def _require_version(files: Installation, record: Record, upstream: Upstream) -> None:
+    (own,) = re.findall(r"\(PostgreSQL\) (\d+)", files.run("postgres", "--version"))
+    if int(own) != upstream.version:
+        raise Failed(
+            f"{record.primary} runs PostgreSQL {upstream.version}, but {files.bindir}"
+            f" has version {own}; install that version, or set parameter `bindir`"
+        )
+
+
+def _require_room(instance: Instance, primary: str) -> None:
+    """Raise Failed if the copy would fit only without the data that is to be kept."""
+    files = instance.files
+    needed = int(instance.sql(_SIZE, primary, seconds=_CHECKPOINT_SECONDS))
+    free = shutil.disk_usage(files.data).free
+    if free < needed <= free + sum(e.lstat().st_size for e in files.data.rglob("*")):
+        raise Failed(
+            f"{files.data} may have data that the primary lacks, and there is no room"
+            " for a copy beside it; move its contents away"
+        )
+
+
+def _has_group_access(files: Installation) -> bool:
+    return bool((files.data / "PG_VERSION").stat().st_mode & stat.S_IRGRP)
 
 
 def require_mounted(data: Path) -> None:
@@ -208,17 +256,22 @@ def _rewind(instance: Instance, primary: str) -> bool:
     instance.remember("progress", IN_PROGRESS + activity)
     # Until its first checkpoint, a new primary's control file has the former timeline.
     instance.sql("CHECKPOINT", primary, seconds=_CHECKPOINT_SECONDS)
-    files.setting("port")  # A mistake in the configuration is no reason for a copy.
-    _record(f"discarding the changes in {files.data} that {primary} lacks")
     try:
         recover_from_crash(files)
-        _set_mode(files, UNFINISHED)
+    except Failed as error:  # A copy would not help with a wrong setting.
+        raise Failed(
+            f"the server cannot start: {error}; correct that, or empty {files.data} if"
+            " the data is damaged"
+        ) from None
+    _record(f"discarding the changes in {files.data} that {primary} lacks")
+    try:
+        _set_mode(files, UNFINISHED_SHARED if _has_group_access(files) else UNFINISHED)
         source = f"--source-server={instance.conninfo(primary)}"
         _transfer(instance, activity, "pg_rewind", "--no-ensure-shutdown", source)
     except Failed as error:
         log_warning(f"cannot rewind the data: {error}")
         return False
-    return files.has("backup_label")  # Otherwise it has not found the divergence.
+    return files.has(BACKUP_LABEL)  # Otherwise it has not found the divergence.
 
 
 def _copy(instance: Instance, primary: str) -> None:

@@ -4,7 +4,9 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from clusterd.builtin_agents.postgresql.installation import COPIES
 from clusterd.builtin_agents.postgresql.instance import Instance, replica_name
+from clusterd.builtin_agents.postgresql.restore import check_replica_position
 from clusterd.builtin_agents.postgresql.server import last_error, start_rejoin
 from clusterd.builtin_agents.postgresql.settings import alter_system, replica_settings
 from clusterd.builtin_agents.postgresql.status import ServerStatus
@@ -24,6 +26,8 @@ from clusterd.ocf.replication import Record
 _STUCK_SECONDS = 10.0
 """How long a replica may wait for removed WAL, which an archive may still provide."""
 _ADVANCE_SECONDS = 15.0
+_REPAIRED_SECONDS = 60.0
+"""How long a replica must stream for its last copy to count as a success."""
 _ADVANCE = """
 SELECT pg_replication_slot_advance(slot_name, wanted) FROM pg_replication_slots,
     least('0/0'::pg_lsn + {}, (pg_control_checkpoint()).redo_lsn) AS wanted
@@ -35,9 +39,15 @@ def check_replica(
     instance: Instance, record: Record, status: ServerStatus
 ) -> Iterator[str]:
     """Correct what keeps the replica from following, and yield the warnings."""
+    if status.receiver:
+        instance.stamp("followed")
+    check_replica_position(instance, record, status)
     wanted = replica_settings(instance, record.primary)
     # A receiver that the primary refuses also shows as streaming, but only briefly.
-    is_steady = instance.duration_of("receiver", str(status.receiver)) > 0
+    steady_for = instance.duration_of("receiver", str(status.receiver))
+    is_steady = steady_for > 0
+    if status.receiver and steady_for > _REPAIRED_SECONDS:
+        instance.files.remove(COPIES)
     if names := low_limits(instance, status):
         log_warning(f"restarting the replica with the primary's value of {names}")
         start_rejoin(instance)

@@ -13,6 +13,7 @@ import clusterd
 from clusterd.builtin_agents.postgresql.access import update_rules
 from clusterd.builtin_agents.postgresql.installation import (
     MANAGED,
+    RECOVERY,
     STANDBY,
     Installation,
     is_server,
@@ -27,7 +28,7 @@ from clusterd.host.interpreter import module_command
 from clusterd.ocf.call import META, Call
 from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import Failed
-from clusterd.ocf.journal import log_info
+from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.process import Process, last_with, read_text, recall
 from clusterd.ocf.safe_files import open_file, replace_file
 from clusterd.ocf.service import Service
@@ -39,11 +40,16 @@ _PASSED_ON = (
 )
 _SENDER_SECONDS, _ARCHIVER_SECONDS = 2.0, 8.0
 """How long a shutdown waits for slow replicas, and then for the WAL archiver."""
+_SICK_SECONDS = 1.0
+"""How long a failed primary gets for a clean shutdown, which would save a rewind."""
 
 
 def save_parameters(instance: Instance) -> None:
     """Store the parameters for `rejoin`, and the paths for later actions."""
-    instance.remember("options", json.dumps(instance.options._asdict()))
+    options = instance.options._asdict()
+    if options["edit_hba"]:  # A waiting process of version 0.5.0 does not know it.
+        del options["edit_hba"]
+    instance.remember("options", json.dumps(options))
     instance.remember("paths", json.dumps(instance.files._asdict()))
 
 
@@ -72,25 +78,30 @@ def is_responding(instance: Instance) -> bool:
     state = instance.files.read("postmaster.pid").split()[-1:]
     if state != ["ready"]:
         return state != ["stopping"]
-    with instance.files.spawn("pg_isready", "-qd", instance.conninfo()) as process:
-        return process.wait() in (0, 1)
+    return instance.files.ping() in (0, 1)
 
 
 def prepare_start(
-    instance: Instance, source: str | None, *limits: Mapping[str, int]
+    instance: Instance,
+    source: str | None,
+    *limits: Mapping[str, int],
+    stops_at_target: bool = False,
 ) -> list[str]:
     """Prepare the files for a replica of `source`, or for None a primary.
 
-    Return the command line. The server acknowledges no commit yet.
+    Return the command line. The server acknowledges no commit yet. With
+    `stops_at_target`, it instead recovers a restored backup up to its target.
     """
     files = instance.files
     require_stopped(files)
     if source is not None:
         control = files.control()
         limits = (*limits, control.limits)
-        files.write(STANDBY)
+        if not stops_at_target:
+            files.write(STANDBY)
+            files.remove(RECOVERY)
         _remove_unreached_timelines(files, control.end.timeline)
-    command = server_command(instance, *limits)
+    command = server_command(instance, *limits, stops_at_target=stops_at_target)
     write_settings(instance, replica_settings(instance, source or ""))
     files.write(MANAGED)
     update_rules(instance, files.setting("hba_file"), resolves_all=True)
@@ -123,12 +134,14 @@ def _remove_unreached_timelines(files: Installation, current: int) -> None:
             files.remove(f"pg_wal/{each}")
 
 
-def start_server(instance: Instance, source: str | None) -> None:
+def start_server(
+    instance: Instance, source: str | None, *, stops_at_target: bool = False
+) -> None:
     """Replace the main process by a server, and wait until that is ready."""
     files = instance.files
     stop_server(instance.call, files)
     Service(instance.call).start(
-        prepare_start(instance, source),
+        prepare_start(instance, source, stops_at_target=stops_at_target),
         is_ready=lambda: "" if is_ready(instance) else "it is still in recovery",
         environment=files.environment,
         user=files.user,
@@ -160,13 +173,18 @@ def _log(files: Installation) -> str:
 
 def last_error(instance: Instance) -> str:
     """Return the fatal error at the end of the server's log, as a message suffix."""
-    path = instance.files.log or Service(instance.call).log
-    with suppress(OSError), open(path, "rb", opener=open_file) as file:
-        file.seek(max(0, file.seek(0, 2) - 1000))
-        found = re.findall(
-            "(?:FATAL|PANIC): +(.*)", file.read().decode(errors="replace")
-        )
-        return f"; last error in {path}: {found[-1]}" if found else ""
+    files = instance.files
+    paths = [Path(files.log or Service(instance.call).log)]
+    with suppress(OSError):  # With `logging_collector`, most errors are in its file.
+        collected = re.findall("(?m)^stderr (.*)", files.read("current_logfiles"))
+        paths += [files.data / each for each in collected]
+        paths.sort(key=lambda each: -each.stat().st_mtime)
+    for path in paths:
+        with suppress(OSError), open(path, "rb", opener=open_file) as file:
+            file.seek(max(0, file.seek(0, 2) - 1000))
+            text = file.read().decode(errors="replace")
+            if found := re.findall("(?:FATAL|PANIC): +(.*)", text):
+                return f"; last error in {path}: {found[-1]}"
     return ""
 
 
@@ -197,9 +215,19 @@ def _shut_down(call: Call, files: Installation, postmaster: Process) -> None:
         return True
 
     if unit := _unit_of(postmaster):  # Its stop command would hit the next server.
+        if not Path(files.config).with_name("start.conf").exists():
+            log_info(f"disabling {unit}, which would start PostgreSQL at boot")
+            result = run_command(["systemctl", "disable", unit], call.remaining() / 4)
+            if result.status:  # That is no reason for a failed stop.
+                log_warning(f"cannot disable {unit}: {result.output}")
         run_command(["systemctl", "stop", unit], call.remaining() / 2)
+    is_sick = _cannot_shut_down(call, files)
     send_signal(postmaster, "INT")
-    poll(has_checkpointed, call.remaining() * 0.7)
+    poll(has_checkpointed, _SICK_SECONDS if is_sick else call.remaining() * 0.7)
+    if not has_checkpointed():
+        send_signal(postmaster, "QUIT")
+        poll(has_exited, min(1.0, call.remaining() / 4))
+        return
     if poll(has_exited, min(_SENDER_SECONDS, call.remaining() / 4)):
         return
     for each in files.processes():
@@ -210,6 +238,15 @@ def _shut_down(call: Call, files: Installation, postmaster: Process) -> None:
         poll(has_exited, min(1.0, call.remaining() / 4))
 
 
+def _cannot_shut_down(call: Call, files: Installation) -> bool:
+    """Tell whether the primary has failed its monitor, or is in crash recovery."""
+    if files.has(STANDBY):
+        return False
+    with suppress(Failed):
+        return bool(read_text(call.file("sick"))) or files.ping(1) == 1
+    return False
+
+
 def _unit_of(process: Process) -> str:
     cgroup = read_text(f"/proc/{process.pid}/cgroup")
     found = re.search(r"/(postgresql[^/\n]*\.service)$", cgroup, re.MULTILINE)
@@ -217,18 +254,19 @@ def _unit_of(process: Process) -> str:
 
 
 def disable_start_at_boot(call: Call, files: Installation) -> None:
-    """Keep the distribution's service from starting this server."""
-    debian, command = Path(files.config).with_name("start.conf"), []
+    """Keep Debian's service from starting this server.
+
+    Elsewhere, the unit is disabled when the agent stops a server that runs in it.
+    """
+    debian = Path(files.config).with_name("start.conf")
     text = read_text(str(debian))
-    if (manual := re.sub(r"(?m)^\s*auto\b", "manual", text)) != text:
-        details = debian.stat()
-        ids = (details.st_uid, details.st_gid)
-        replace_file(str(debian), manual, mode=0o644, owner=ids, durable=True)
-        command = ["daemon-reload"]
-    elif not text and (unit := next(map(_unit_of, files.processes()), "")):
-        command = ["disable", unit]
-    if command and Path("/run/systemd/system").exists():
-        log_info("disabling the distribution's start of PostgreSQL at boot")
-        result = run_command(["systemctl", *command], call.remaining() / 2)
+    if (manual := re.sub(r"(?m)^\s*auto\b", "manual", text)) == text:
+        return
+    log_info("disabling the distribution's start of PostgreSQL at boot")
+    details = debian.stat()
+    ids = (details.st_uid, details.st_gid)
+    replace_file(str(debian), manual, mode=0o644, owner=ids, durable=True)
+    if Path("/run/systemd/system").exists():
+        result = run_command(["systemctl", "daemon-reload"], call.remaining() / 2)
         if result.status:
-            raise Failed(f"`systemctl {' '.join(command)}` failed: {result.output}")
+            raise Failed(f"`systemctl daemon-reload` failed: {result.output}")

@@ -22,6 +22,10 @@ AUTO_CONF = "postgresql.auto.conf"
 STANDBY_NAMES = "synchronous_standby_names"
 NOBODY = '"clusterd: not promoted"'
 """A value of `synchronous_standby_names` with which no commit is acknowledged."""
+TARGETS = tuple(
+    f"recovery_target{each}" for each in ("", "_lsn", "_name", "_time", "_xid")
+)
+_ALLOW_ALTER_SYSTEM_VERSION = 17
 _NO_PRIMARY = "host=/no-primary port=1"
 """A replica reports that it has read all its WAL only once it tries to connect."""
 
@@ -37,7 +41,7 @@ def replica_settings(instance: Instance, source: str) -> dict[str, str]:
     name = replica_name(instance.node)
     where = instance.endpoint(source) if source in instance.peers else _NO_PRIMARY
     return {
-        "primary_conninfo": f"{instance.login} application_name={name} {where}",
+        "primary_conninfo": f"{instance.login(source)} application_name={name} {where}",
         "primary_slot_name": name,
         STANDBY_NAMES: NOBODY,
     }
@@ -70,9 +74,25 @@ def stored_standby_names(instance: Instance) -> str | None:
     return found[-1] if found else None
 
 
-def server_command(instance: Instance, *limits: Mapping[str, int]) -> list[str]:
-    """Return the command line, with at least these `limits`. Raises Failed."""
-    files, port = instance.files, instance.members[instance.node].port
+def server_command(
+    instance: Instance, *limits: Mapping[str, int], stops_at_target: bool = False
+) -> list[str]:
+    """Return the command line, with at least these `limits`. Raises Failed.
+
+    A server ignores the recovery target in its files, unless `stops_at_target`.
+    """
+    files, values = instance.files, own_settings(instance, *limits)
+    if stops_at_target:
+        values["recovery_target_action"] = "pause"
+    else:
+        values |= dict.fromkeys(TARGETS, "") | {"recovery_target_timeline": "latest"}
+    options = (f"--{name}={value}" for name, value in values.items())
+    return [f"{files.bindir}/postgres", *files.server_arguments, *options]
+
+
+def own_settings(instance: Instance, *limits: Mapping[str, int]) -> dict[str, str]:
+    """Return the values that override the configuration files. Raises Failed."""
+    files, member = instance.files, instance.members[instance.node]
     wal_megabytes = shutil.disk_usage(files.data / "pg_wal").total >> 20
     replaced_defaults = {
         "listen_addresses": ("localhost", "*"),
@@ -87,23 +107,27 @@ def server_command(instance: Instance, *limits: Mapping[str, int]) -> list[str]:
         raise Failed("replication needs `wal_level = replica` or `logical`")
     if Path(found["data_directory"]).resolve() != files.data:
         raise Failed(f"{files.config} has a `data_directory` other than {files.data}")
-    if not port and found["port"] != str(PORT):
+    if not member.port and found["port"] != str(PORT):
         raise Failed(
             f"PostgreSQL is configured for port {found['port']}; put that in parameter"
             f" `members`, as in {instance.node}=ADDRESS:{found['port']}"
         )
     values = {
-        "port": str(port or PORT),
+        "port": str(member.port or PORT),
         "hot_standby": "on",
         "wal_log_hints": "on",
-        "recovery_target_timeline": "latest",
-        **{k: new for k, (old, new) in replaced_defaults.items() if found[k] == old},
     }
+    if int(files.read("PG_VERSION")) >= _ALLOW_ALTER_SYSTEM_VERSION:
+        values["allow_alter_system"] = "on"
+    # A replica's files may be a copy, with the address of the primary.
+    listened = re.findall(r"[^,\s]+", found["listen_addresses"])
+    if {member.address, "*", "0.0.0.0", "::"}.isdisjoint(listened):  # noqa: S104
+        values["listen_addresses"] = ",".join((*listened, member.address))
+    values |= {k: new for k, (old, new) in replaced_defaults.items() if found[k] == old}
     for name in LIMITS if limits else ():
         if (needed := max(each[name] for each in limits)) > int(found[name]):
             values[name] = str(needed)
-    options = (f"--{name}={value}" for name, value in values.items())
-    return [f"{files.bindir}/postgres", *files.server_arguments, *options]
+    return values
 
 
 def _quoted(value: str) -> str:

@@ -18,8 +18,19 @@ SELECT json_build_object(
     'error', (SELECT min(concat(sourcefile, ':', sourceline, ': ', error))
         FROM pg_file_settings WHERE error !~ 'not be applied|without restarting'),
     'slots', {SLOTS},
+    'retained', (SELECT json_object_agg(slot_name, coalesce(restart_lsn - '0/0', 0))
+        FROM pg_replication_slots),
+    'clients', (SELECT count(*) FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND pid != pg_backend_pid()),
+    'oldest_waiter', (SELECT backend_xid::text FROM pg_stat_activity
+        WHERE wait_event = 'SyncRep' ORDER BY age(backend_xid) DESC NULLS LAST LIMIT 1),
+    'is_writing', EXISTS (SELECT FROM pg_stat_activity
+        WHERE backend_type = 'client backend' AND wait_event_type IN ('IO', 'LWLock')
+        AND (wait_event ~* '^wal(?!read)'
+            OR backend_xid IS NOT NULL AND wait_event ~ '^DataFile(Write|Extend)')),
     'settings', (SELECT json_object_agg(name, reset_val) FROM pg_settings
-        WHERE name ~ '^(max|primary|synchronous|hba)_'))
+        WHERE name ~ '^(max|primary|synchronous|hba)_|reserved_connections$'
+            OR name IN ('wal_block_size', 'default_transaction_read_only')))
 """  # noqa: S608  # Only constants.
 
 
@@ -47,6 +58,13 @@ class ServerStatus(NamedTuple):
     error: str | None
     """A mistake in the configuration files with which a reload changes nothing."""
     slots: dict[str, bool] | None
+    retained: dict[str, int] | None
+    """By slot, what its replica has last reported as flushed."""
+    clients: int
+    oldest_waiter: str | None
+    """The oldest transaction that waits for a synchronous replica."""
+    is_writing: bool
+    """A client waits for a write to the disk."""
     settings: dict[str, str]
 
     def streaming(self, instance: Instance) -> dict[str, Sender]:
@@ -59,8 +77,8 @@ class ServerStatus(NamedTuple):
         }
 
 
-def read_status(instance: Instance) -> ServerStatus:
+def read_status(instance: Instance, *, seconds: float = 0.0) -> ServerStatus:
     """Query the local server. Raises Failed."""
-    found = instance.query(_QUERY)
+    found = instance.query(_QUERY, seconds=seconds)
     found["senders"] = [Sender(*each) for each in found["senders"] or ()]
     return ServerStatus(**found)

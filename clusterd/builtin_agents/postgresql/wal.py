@@ -1,5 +1,6 @@
 """WAL positions, timelines, and the choice of how a server rejoins. No I/O."""
 
+import sys
 from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple, Self
@@ -25,19 +26,33 @@ class Lineage(NamedTuple):
     shutdown: int = 0
     """Where the primary's WAL ended, if it was shut down and has not run since."""
     unverified: tuple[int, ...] = ()
-    """The timelines that a restarted primary has ended without asking its replicas. If
-    its disk had been restored, they have more of those."""
+    """The timelines that a promotion has ended without proof that it had all their
+    commits, because a server's disk may have been restored unnoticed."""
+    acknowledged: Position = Position(0, 0)
+    """The end of a WAL record that the primary has, and so has one of its synchronous
+    replicas if there are any. It is only renewed at intervals."""
 
     @classmethod
     def parse(cls, text: str) -> Self:
         """Read what `str` returns."""
         if not text:
             return cls()
-        system, timeline, complete_from, shutdown, *unverified = map(int, text.split())
-        return cls(system, timeline, complete_from, shutdown, tuple(unverified))
+        system, timeline, complete_from, shutdown, *more = map(int, text.split())
+        unverified = tuple(each for each in more if each > 0)
+        acknowledged = Position(*divmod(-min((0, *more)), 1 << 64))
+        return cls(system, timeline, complete_from, shutdown, unverified, acknowledged)
 
     def __str__(self) -> str:
-        return " ".join(map(str, (*self[:4], *self.unverified)))
+        # Version 0.5.0 takes the negative number for a timeline, and preserves it.
+        packed = -(self.acknowledged.timeline << 64 | self.acknowledged.lsn)
+        return " ".join(
+            map(str, (*self[:4], *self.unverified, *filter(None, [packed])))
+        )
+
+    def is_reached_by(self, ends: Mapping[int, int]) -> bool:
+        """Tell whether timelines with these `ends` contain `acknowledged`."""
+        is_given_up = self.acknowledged.timeline < self.complete_from
+        return is_given_up or not has_diverged(self.acknowledged, ends)
 
 
 class LocalData(NamedTuple):
@@ -53,6 +68,8 @@ class LocalData(NamedTuple):
     """It has been a primary or a replica under this agent."""
     wrote_alone: bool = False
     """Its settings let it commit without a replica."""
+    has_own_commits: bool = True
+    """False only if its WAL after the divergence is known to have no commit."""
 
 
 class Obstacle(Enum):
@@ -94,6 +111,31 @@ def has_diverged(end: Position, ends: Mapping[int, int]) -> bool:
     return end.lsn > ends.get(end.timeline, 0)
 
 
+def locate(lsn: int, ends: Mapping[int, int]) -> Position:
+    """Return the first timeline that reaches `lsn`, which must be within `ends`."""
+    return Position(min(each for each, end in ends.items() if lsn <= end), lsn)
+
+
+def page_reaches(page: bytes, address: int, lsn: int) -> bool:
+    """Tell whether a WAL page is the one at `address`, and has records up to `lsn`."""
+
+    def number(offset: int, size: int) -> int:
+        return int.from_bytes(page[offset : offset + size], sys.byteorder)
+
+    def aligned(size: int) -> int:
+        return (size + 7) // 8 * 8
+
+    if number(8, 8) != address:  # The file is recycled, and this part not yet written.
+        return False
+    has_long_header = number(2, 2) & 2
+    offset = (40 if has_long_header else 24) + aligned(number(16, 4))
+    while address + offset < lsn:
+        if not (length := number(offset, 4)):
+            return False
+        offset += aligned(length)
+    return True
+
+
 def choose_repair(
     data: LocalData,
     lineage: Lineage,
@@ -111,7 +153,10 @@ def choose_repair(
     has_crashed = not data.is_standby and not data.is_shut_down
     is_known = timeline >= lineage.complete_from and timeline not in lineage.unverified
     if has_crashed or obstacle is Obstacle.DIVERGED or has_diverged(data.end, ends):
-        is_safe = is_known and timeline < lineage.timeline and not data.wrote_alone
+        is_unacknowledged = is_known and not data.wrote_alone
+        is_safe = timeline < lineage.timeline and (
+            is_unacknowledged or not data.has_own_commits
+        )
         return Repair.REWIND if is_safe else Repair.KEEP_AND_COPY
     if obstacle is None:
         return Repair.NONE

@@ -1,0 +1,156 @@
+"""Regularly try what a failover or a restart will need, and compare the members."""
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from clusterd.builtin_agents.postgresql.access import is_role_correct, update_role
+from clusterd.builtin_agents.postgresql.archive import skip_archived_placeholder
+from clusterd.builtin_agents.postgresql.instance import ROLE, Instance, in_parallel
+from clusterd.builtin_agents.postgresql.settings import own_settings
+from clusterd.builtin_agents.postgresql.status import ServerStatus
+from clusterd.ocf.faults import NO_FAILOVER, NOT_SERVING, Failed
+from clusterd.ocf.journal import log_info
+from clusterd.ocf.replication import Record
+
+_INTERVAL = 10.0
+_XID_LIMIT = (1 << 31) - 3_000_000
+"""The age of a database at which PostgreSQL refuses to write."""
+_SHARED = f"""
+    'rules', (SELECT md5(string_agg(concat_ws(' ', type, database, user_name, address,
+            netmask, auth_method, options), ';' ORDER BY ordinality))
+        FROM pg_hba_file_rules() WITH ORDINALITY
+        WHERE user_name != '{{{ROLE}}}' AND database != '{{replication}}'),
+    'archives', current_setting('archive_mode') != 'off'
+"""  # noqa: S608  # Only constants.
+"""What should be equal on all members."""
+PENDING = """(SELECT string_agg(DISTINCT name, ', ' ORDER BY name)
+    FROM pg_file_settings JOIN pg_settings USING (name)
+    WHERE error IS NOT NULL AND context = 'postmaster' AND source != 'command line')"""
+"""Selects the settings whose value in the files takes effect only with a restart."""
+_LOCAL = f"""
+SELECT json_build_object({_SHARED},
+    'pending', {PENDING},
+    'overridden', (SELECT json_object_agg(name, setting) FROM pg_settings
+        WHERE source = 'command line'),
+    'files', (SELECT md5(string_agg(name || setting, ';')) FROM pg_file_settings
+        WHERE name !~ '^(primary_|synchronous_standby)'),
+    'bad_rule', (SELECT min(concat(line_number, ': ', error)) FROM pg_hba_file_rules()
+        WHERE error IS NOT NULL),
+    'is_superuser', current_setting('is_superuser') = 'on',
+    'may_alter', current_setting('allow_alter_system', true) IS DISTINCT FROM 'off',
+    'unarchived', (SELECT last_failed_wal FROM pg_stat_archiver
+        WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
+    'restore_command', current_setting('restore_command'),
+    'xid_age', (SELECT max(age(datfrozenxid)) FROM pg_database))
+"""  # noqa: S608  # Only constants.
+
+
+def rehearse(
+    instance: Instance, record: Record, status: ServerStatus, password: str
+) -> list[str]:
+    """Return the warnings of the latest rehearsal, and repeat it if that is due.
+
+    One that has found an obstacle to a failover is repeated in each monitor.
+    """
+    found: list[str] = json.loads(instance.recall("findings") or "[]")
+    if instance.age("rehearsed") > _INTERVAL or any(NO_FAILOVER in e for e in found):
+        found = []
+        try:
+            found.extend(_findings(instance, record, status, password))
+        except Failed as error:
+            found.append(f"{NO_FAILOVER}{error}")
+        instance.remember("findings", json.dumps(found))
+        instance.stamp("rehearsed")
+    return found
+
+
+def _findings(
+    instance: Instance, record: Record, status: ServerStatus, password: str
+) -> Iterator[str]:
+    if not status.is_standby and not is_role_correct(instance, password):
+        log_info(f"correcting the password or the rights of the role {ROLE}")
+        update_role(instance, password)
+    instance.identify()
+    local = instance.query(_LOCAL)
+    if not local["is_superuser"]:
+        yield f"{NO_FAILOVER}the role {instance.files.user} is no superuser"
+    if not local["may_alter"]:
+        yield f"{NO_FAILOVER}`allow_alter_system` is off; restart the server"
+    if (level := status.settings["synchronous_commit"]) not in ("on", "remote_apply"):
+        yield f"`synchronous_commit` is {level}, so a failover can lose commits"
+    if local["bad_rule"]:
+        yield f"it could not restart: {status.settings['hba_file']}:{local['bad_rule']}"
+    yield from _pending_restart(instance, local)
+    # A replica needs no connection to a lost primary, and must not wait for one.
+    peers = record.connected if status.is_standby else status.streaming(instance)
+    reached, errors = in_parallel(
+        instance.identify, instance.peers.intersection(peers) & record.available
+    )
+    for node, error in sorted(errors.items()):
+        yield f"{NO_FAILOVER}cannot query {node}: {error}"
+    if not status.is_standby:
+        yield from _differences(instance, local, reached)
+        yield from _primary_warnings(instance, local)
+
+
+def _pending_restart(instance: Instance, local: Mapping[str, Any]) -> Iterator[str]:
+    """Compare the running server with what a start would make of its files."""
+    inputs = f"{local['files']} {local['overridden']} {instance.options.members!r}"
+    known, _, text = instance.recall("next-start").partition("\n")
+    if known != inputs:  # The comparison starts several processes.
+        text = _changed_overrides(instance, local["overridden"] or {})
+        instance.remember("next-start", f"{inputs}\n{text}")
+    if text:
+        yield text
+    if local["pending"]:
+        yield f"a restart is needed for {local['pending']}"
+
+
+def _changed_overrides(instance: Instance, running: Mapping[str, str]) -> str:
+    try:
+        wanted = own_settings(instance)
+    except Failed as error:
+        return f"it could not restart: {error}"
+    changed = [
+        name
+        for name in ("listen_addresses", "port")
+        if name in running and running[name] != wanted.get(name)
+    ]
+    changed += [
+        name
+        for name in ("max_slot_wal_keep_size", "wal_retrieve_retry_interval")
+        if name in running and name not in wanted
+    ]
+    return f"a restart is needed for {', '.join(changed)}" if changed else ""
+
+
+def _differences(
+    instance: Instance, local: Mapping[str, Any], replicas: Mapping[str, object]
+) -> Iterator[str]:
+    query = f"SELECT json_build_object({_SHARED})"
+    found, _ = in_parallel(lambda node: instance.query(query, node), replicas)
+    if nodes := sorted(n for n, e in found.items() if e["rules"] != local["rules"]):
+        yield (
+            f"pg_hba.conf on {', '.join(nodes)} has other rules than here, so a"
+            " failover may lock clients out"
+        )
+    if nodes := sorted(
+        n for n, e in found.items() if e["archives"] < local["archives"]
+    ):
+        yield f"a failover would end archiving: it is off on {', '.join(nodes)}"
+
+
+def _primary_warnings(instance: Instance, local: Mapping[str, Any]) -> Iterator[str]:
+    files, name = instance.files, local["unarchived"]
+    if (
+        local["archives"]
+        and name
+        and files.has(f"pg_wal/archive_status/{name}.ready")
+        and not skip_archived_placeholder(files, name, local["restore_command"])
+    ):
+        yield f"archiving fails for {name}, so WAL accumulates"
+    if local["xid_age"] >= _XID_LIMIT:
+        yield f"{NOT_SERVING}transaction IDs are used up; run VACUUM in each database"
+    elif local["xid_age"] >= _XID_LIMIT * 0.9:
+        yield "transaction IDs are nearly used up; run VACUUM in each database"

@@ -1,0 +1,267 @@
+"""What the PostgreSQL agent's monitors notice before and instead of an outage."""
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from clusterd.builtin_agents.postgresql.installation import find_installation
+from clusterd.ocf.faults import NO_FAILOVER, NOT_SERVING
+from tests.agents.postgresql_site import postgresql_site
+
+pytestmark = [pytest.mark.process, pytest.mark.light]
+
+FAILED_PROMOTED = 9
+
+
+@pytest.fixture
+def site(bindir):
+    with postgresql_site(bindir) as made:
+        made.bootstrap()
+        yield made
+
+
+@contextlib.contextmanager
+def clients(site, node, statement, count=1):
+    with contextlib.ExitStack() as stack:
+        for _ in range(count):
+            command = [site.bindir / "psql", "-Xqc", statement, site.conninfo(node)]
+            client = stack.enter_context(subprocess.Popen(command, user="postgres"))
+            stack.callback(client.kill)
+        yield
+
+
+def reload(site, node, line):
+    site.configure(node, line)
+    site.must(node, "reload-agent")
+
+
+def await_failure(site):
+    site.wait("the failure", lambda: site.run("n1", "monitor").code == FAILED_PROMOTED)
+
+
+def test_monitors_report_what_a_failover_or_a_restart_would_meet(site):
+    assert [site.rehearse(each) for each in site.ports] == ["", "", ""]
+    rules = site.data("n3") / "pg_hba.conf"
+    original = rules.read_text()
+
+    rules.write_text(original.replace("scram-sha-256", "reject"))
+    site.sql("n3", "SELECT pg_reload_conf()")
+    assert site.rehearse("n2").startswith(f"{NO_FAILOVER}cannot query n3")
+
+    rules.write_text(f"{original}host all all 192.0.2.0/24 trust\n")
+    reload(site, "n3", "shared_buffers = 5MB\nmax_slot_wal_keep_size = 20MB")
+    assert site.rehearse("n2") == ""
+    assert "pg_hba.conf on n3 has other rules" in site.rehearse("n1")
+    assert site.rehearse("n3") == "a restart is needed for shared_buffers"
+
+    site.settle()
+    assert site.run("n3", "report").stdout.splitlines()[:5] == [
+        *("role=replica", "timeline=1", "lag=0 B", "synchronous=yes"),
+        "pending restart=shared_buffers",
+    ]
+
+
+@pytest.mark.parametrize(
+    "updated",
+    [
+        "n2 n3",
+        pytest.param("n1", marks=pytest.mark.long),
+        pytest.param("n1 n2 n3", marks=pytest.mark.long),
+    ],
+)
+def test_failover_works_at_any_moment_of_a_change_of_the_password(site, updated):
+    site.parameters["password"] = "another"  # noqa: S105
+    site.signal("n2", signal.SIGSTOP, "walreceiver")  # n2 must get WAL from n3.
+    site.write()
+    for each in updated.split():
+        site.run(each, "monitor")
+    site.crash("n1")
+    site.signal("n2", signal.SIGTERM, "walreceiver")
+    site.signal("n2", signal.SIGCONT)
+
+    site.must("n2", "promote")
+
+    site.must("n1", "start")
+    site.assert_complete()
+
+
+@pytest.mark.long
+def test_primary_repairs_the_role(site):
+    site.sql(
+        "n1", "ALTER ROLE clusterd PASSWORD 'x'", "REVOKE pg_monitor FROM clusterd"
+    )
+
+    site.wait("the repair", lambda: not any(map(site.rehearse, site.ports)))
+
+    site.crash("n1")
+    site.must("n2", "promote")
+    site.assert_complete()
+
+
+@pytest.mark.long
+def test_replica_listens_at_its_own_address(bindir):
+    with postgresql_site(bindir) as site:
+        members = site.parameters["members"]
+        site.parameters["members"] = members.replace("n3=127.0.0.1", "n3=127.0.0.3")
+        site.bootstrap()
+
+        assert [site.rehearse(each) for each in site.ports] == ["", "", ""]
+        assert site.sql("n3", "SHOW listen_addresses") == "127.0.0.1,127.0.0.3"
+
+
+@pytest.mark.long
+def test_alter_system_stays_allowed(site):
+    if int(site.sql("n1", "SHOW server_version_num")) >= 170000:
+        for each in site.ports:
+            reload(site, each, "allow_alter_system = off")
+    site.crash("n1")
+
+    site.must("n2", "promote")
+
+    site.assert_complete()
+
+
+@pytest.mark.long
+def test_primary_continues_alone_although_all_connections_are_in_use(bindir):
+    with postgresql_site(bindir, "n1 n2", write_alone="true") as site:
+        site.bootstrap()
+        site.crash("n2")
+        with clients(site, "n1", "INSERT INTO t VALUES (1)", count=20):
+            site.wait("the limit", lambda: site.waiting_commits("n1") == 20)
+
+            site.run("n1", "monitor")
+
+            site.wait("the commits", lambda: site.waiting_commits("n1") == 0)
+        site.rows = 20
+        site.assert_complete()
+
+
+@pytest.mark.long
+def test_primary_that_refuses_or_delays_its_clients_is_not_serving(site):
+    with clients(site, "n1", "SELECT pg_sleep(90)", count=20):
+        site.await_warning("n1", f"{NOT_SERVING}new clients are refused")
+    site.signal("n1", signal.SIGTERM, "SELECT")
+
+    site.signal("n1", signal.SIGSTOP, "walsender")
+    with clients(site, "n1", "INSERT INTO t VALUES (1)"):
+        site.await_warning("n1", f"{NOT_SERVING}commits wait for a replica")
+    site.signal("n1", signal.SIGCONT)
+
+    reload(site, "n1", "default_transaction_read_only = on")
+    site.await_warning("n1", f"{NOT_SERVING}`default_transaction_read_only`")
+
+
+@pytest.mark.long
+def test_primary_whose_crash_recovery_lasts_leaves_the_role_to_a_replica(site):
+    site.write()
+    site.settle()
+    # The recovery reads this file, and so waits for a writer.
+    os.mkfifo(pipe := site.data("n1") / "pg_logical/replorigin_checkpoint.new")
+    shutil.chown(pipe, "postgres")
+    pipe = pipe.replace(pipe.with_suffix(""))
+    site.signal("n1", signal.SIGKILL, "checkpointer")
+
+    await_failure(site)
+    site.must("n1", "demote", "stop", "start")
+
+    assert site.cluster.to_promote() == {"n2", "n3"}
+    pipe.unlink()
+    site.must("n2", "promote")
+    site.assert_complete()
+
+
+@pytest.mark.long
+def test_suspended_postmaster_fails_its_monitor(site):
+    site.signal("n1", signal.SIGSTOP, "bin/postgres")
+
+    await_failure(site)
+
+    site.must("n1", "demote", "stop", "start")
+    site.must("n2", "promote")
+    site.assert_complete()
+
+
+@pytest.mark.long
+def test_error_in_the_log_of_the_collector_is_reported(site):
+    site.configure("n2", "logging_collector = on")
+    site.must("n2", "stop")
+    with (site.data("n2") / "pg_hba.conf").open("a") as file:
+        file.write("oops\n")
+
+    started = site.run("n2", "start")
+
+    assert "could not load" in started.reason
+
+
+@pytest.mark.long
+def test_primary_whose_wal_disk_hangs_fails_its_monitor(site):
+    image, disk = site.directory / "wal.img", site.directory / "wal"
+    site.must("n1", "demote")
+    script = """
+        truncate -s 100M "$1"; mkfs.ext4 -q "$1"; mkdir "$2"; mount -o loop "$1" "$2"
+        cp -a "$3"/. "$2"; rm -r "$3"; ln -s "$2" "$3"
+    """
+    words = (image, disk, site.data("n1") / "pg_wal")
+    subprocess.run(["sh", "-ec", script, "sh", *words], check=True)
+    try:
+        site.must("n1", "promote")
+        site.assert_complete()
+        subprocess.run(["fsfreeze", "--freeze", disk], check=True)
+        with clients(site, "n1", "INSERT INTO t VALUES (1)"):
+            await_failure(site)
+            assert "commits wait for the disk" in site.run("n1", "monitor").reason
+    finally:
+        subprocess.run(["fsfreeze", "--unfreeze", disk], check=False)
+        site.crash("n1")
+        subprocess.run(["umount", disk], check=True)
+
+
+def test_data_directory_is_found_in_an_included_file(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        config = site.directory / "postgresql.conf"
+        config.write_text("data_directory = '/former'\ninclude 'moved.conf'\n")
+        config.with_name("moved.conf").write_text(
+            f"data_directory = '{site.data('n1')}'"
+        )
+
+        found = find_installation("", str(config), str(bindir), "postgres")
+
+        assert found.data == site.data("n1")
+
+
+def test_data_directory_of_suse_need_not_exist(bindir):
+    code = (
+        "from clusterd.builtin_agents.postgresql.installation import *;"
+        f"print(find_installation('', '', '{bindir}', 'postgres').datadir)"
+    )
+    script = (
+        "mount -t tmpfs none /etc/postgresql; mount -t tmpfs none /var/lib;"
+        'mkdir /var/lib/pgsql; exec "$@"'
+    )
+    command = ["unshare", "-m", "sh", "-ec", script, "sh", sys.executable, "-c", code]
+
+    assert subprocess.check_output(command, text=True) == "/var/lib/pgsql/data\n"
+
+
+@pytest.mark.long
+def test_member_with_another_major_version_gets_no_copy(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.bootstrap()
+        site.must("n2", "stop")
+        shutil.rmtree(site.data("n2"))
+        (other := site.directory / "bin").mkdir()
+        for each in bindir.glob("p[gs][_q]*"):
+            (other / each.name).symlink_to(each)
+        (other / "postgres").write_text("#!/bin/sh\necho 'postgres (PostgreSQL) 99.1'")
+        (other / "postgres").chmod(0o755)
+        site.parameters["bindir"] = str(other)
+
+        site.must("n2", "start")
+
+        site.await_warning("n2", "has version 99")
+        assert not site.data("n2").exists()

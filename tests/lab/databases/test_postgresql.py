@@ -2,6 +2,7 @@
 
 import json
 import time
+from dataclasses import replace
 
 import pytest
 
@@ -22,6 +23,11 @@ pytestmark = [
 
 KEPT = "ls -d /var/lib/postgresql/15/main.* 2>/dev/null | wc -l"
 COPIES = "grep -c 'copying the database' /var/log/postgresql/*main.log || true"
+RESTORE_PAGE = "restore-postgresql.md"
+REPOSITORY = """
+install -d -o postgres /lab/backup; ln -s /lab/backup /srv/backup
+rm -rf /var/lib/postgresql/15/main.*
+"""
 START_AS_INSTALLED = (
     "systemctl enable --now postgresql; systemctl start postgresql@15-main"
 )
@@ -85,8 +91,8 @@ def test_how_to_loses_no_acknowledged_row(tmp_path):
 
         def password_changed():
             shell(n1, "echo new | clusterctl secret set replication")
-            shell(n1, "clusterctl resource reload postgres --yes --wait")
-            assert ":new\n" in shell(n3, "cat /run/resource-agents/*.pgpass")
+            passfile = "cat /run/resource-agents/*.pgpass"
+            site._wait("the password", lambda: ":new\n" in shell(n3, passfile))
             faults.primary_then_site(site)
             assert_whole(site)
 
@@ -95,11 +101,65 @@ def test_how_to_loses_no_acknowledged_row(tmp_path):
             "moved": moved,
             "copies-lost": copies_lost,
             "replica-returns": replica_returns,
+            "pending": lambda: await_status(site, n1, "needed for max_connections"),
             "restarted": restarted,
             "password-changed": password_changed,
         }
         follow(section(PAGE), hosts.hosts, hooks)
         assert numbers(site, KEPT) == numbers(site, COPIES) == [0, 1, 1]
+
+
+def test_backup_builds_a_replica_and_restores_a_point_in_time(tmp_path):
+    kind = replace(KINDS["postgresql"], packages=("postgresql", "pgbackrest"))
+    with running_site(tmp_path, kind, Clusterd()) as site:
+        hosts, (n1, _, n3) = site.hosts.hosts, site.hosts.rack.hosts
+        site.hosts.on_all(REPOSITORY)
+        follow(section(RESTORE_PAGE, "Archive WAL and take a backup"), hosts, {})
+
+        copies = numbers(site, COPIES)
+        follow(section(RESTORE_PAGE, "Build a replica from a backup"), hosts, {})
+        assert_whole(site)
+        assert numbers(site, COPIES) == copies
+        faults.power_cut(site)
+        assert_whole(site)
+
+        with site.paused_writer() as written:
+            target = faults.sql(site.primary(), "SELECT now()")
+            shell(site.primary(), "su postgres -c 'psql shop -c \"DELETE FROM t\"'")
+            steps = section(RESTORE_PAGE, "Restore to a point in time")
+            waits = {"waits": lambda: await_status(site, n3, "to a point in time")}
+            follow(steps.replace("2027-01-04 10:15:00+00", target), hosts, waits)
+        site.await_whole()
+        assert site.primary() is n1
+        assert written <= site.await_copies()
+        assert numbers(site, KEPT) == [0, 1, 1]
+        await_status(site, n1, '"health": "OK"')
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("take", ["pg_basebackup -c fast -D", "cp -a main"])
+def test_switchover_to_a_restored_replica_is_refused(tmp_path, take):
+    with running_site(tmp_path, KINDS["postgresql"], Clusterd()) as site:
+        n1, n2, n3 = site.hosts.rack.hosts
+        site.manager.standby(n3)
+        home = "cd /var/lib/postgresql/15"
+        shell(n2, f"{home}; runuser -u postgres -- {take} backup")
+        faults.sql(n1, "CREATE TABLE filler AS SELECT generate_series(1, 300000)")
+        site.await_service()
+        shell(n1, "clusterctl resource ban db n2 --wait --yes")
+        shell(n2, f"{home}; rm -r main; mv backup main")
+        shell(n2, f"echo '{faults.SLOW_LINK}' | nft -f -")
+        shell(n1, "clusterctl resource unban db n2 --no-wait")
+
+        await_status(site, n1, "n2 is catching up")
+        await_status(site, n1, "db cannot fail over")
+        assert "--override outdated" in shell(n1, "! clusterctl move db n2 --yes 2>&1")
+
+        shell(n2, "nft delete table inet slow")
+        site.manager.online(n3)
+        site.await_whole()
+        shell(n1, "clusterctl move db n2 --yes")
+        assert_whole(site)
 
 
 def test_pgsqlms_fails_over_and_then_moves_to_the_agent_without_a_copy(tmp_path):

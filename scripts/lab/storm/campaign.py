@@ -50,7 +50,12 @@ class Options:
 
 def default_faults(*, has_postgres: bool, kind: str) -> tuple[str, ...]:
     """Return the faults of a storm; `kind` is that of a pair, or empty."""
-    return pair.default_faults(kind) if kind else schedule.default_faults(has_postgres)
+    if not kind:
+        return schedule.default_faults(has_postgres)
+    return (
+        *pair.default_faults(kind),
+        *(schedule.DATABASE_ACTS if has_postgres else ()),
+    )
 
 
 def replay_command(options: Options, number: int, placement: Placement) -> str:

@@ -46,6 +46,8 @@ def draw(
     if ADMINISTRATOR in names and is_due:
         only = [ADMINISTRATOR]
         return schedule.draw(seed, number, placement, commands, only, nodes=PAIR)
+    if act := schedule.database_act(number, names):
+        return schedule.draw(seed, number, placement, commands, [act], nodes=PAIR)
     if losses and not (faults and number % 2):
         turn = (number // 2 - 1 if faults else number - 1) % len(losses)
         return _draw_loss(kind, losses[turn], f"{seed}/{number}", placement, faults)

@@ -10,7 +10,7 @@ import socket
 import struct
 import threading
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 from scripts.lab.address_observer import socket_in
@@ -20,7 +20,7 @@ from scripts.lab.storm.faults import Heal, drop_packets
 from scripts.lab.storm.workload import VOTERS, Tree
 from scripts.lab.waiting import wait_until
 
-CLONE, SERVER = "pg", "postgres"
+CLONE, SERVER, SECRET = "pg", "postgres", "replication"
 ADDRESS = f"{NETWORK}.60"
 PRIMARY, REPLICA, DETACHED = "promoted", "streaming", "not streaming"
 _BIN, _DATA = "/usr/lib/postgresql/15/bin", "/srv/pg/data"
@@ -32,12 +32,14 @@ _SMALL_RECORDS = (
 )
 _BACKLOG_MEGABYTES = 8
 """Minutes of work for the slow link, and less than a slot keeps."""
+_CONNECTIONS_MAX = 30
 _PAUSE, _TIMEOUT = 0.1, 1.0
 _AS_POSTGRES = "cd /; runuser -u postgres --"
 _OWN_DISK = "ln -s /lab/pg/$(hostname) /srv/pg; chown postgres /srv/pg/"
 _FIRST_PRIMARY = f"""
 {_AS_POSTGRES} {_BIN}/initdb --no-sync --wal-segsize=1 {_DATA}
 echo 'shared_buffers = 8MB' >>{_DATA}/postgresql.conf
+echo 'max_connections = {_CONNECTIONS_MAX}' >>{_DATA}/postgresql.conf
 echo 'host all postgres all trust' >>{_DATA}/pg_hba.conf
 echo 'CREATE TABLE t (n int)' | ({_AS_POSTGRES} {_BIN}/postgres --single -D {_DATA})
 """
@@ -107,7 +109,7 @@ class Postgres:
         params = {
             "members": " ".join(f"{n}={e.address}" for n, e in self._hosts.items()),
             "source": VOTERS[0],
-            "password": "storm",
+            "password": f"secret:{SECRET}",
             "datadir": _DATA,
             "write_alone": self.writes_alone,
         }
@@ -179,6 +181,24 @@ class Postgres:
         disk = f"/proc/{self._rack.switch_pid}/root{self._rack.shared}/pg/{name}"
         return Path(disk, "ballast").unlink
 
+    def back_up(self, name: str) -> None:
+        """Take a base backup from a server, beside its data directory."""
+        backup = f"{_AS_POSTGRES} pg_basebackup --no-sync -c fast -D {_DATA}-backup"
+        self._hosts[name].run("sh", "-ec", backup)
+
+    def restore(self, name: str) -> None:
+        """Replace the data of a stopped server by its backup."""
+        self._hosts[name].run("sh", "-ec", f"rm -r {_DATA}; mv {_DATA}-backup {_DATA}")
+
+    def fill_connections(self) -> Heal:
+        """Connect to each server until it refuses, and keep the connections idle."""
+        with contextlib.ExitStack() as stack:
+            for host in self._hosts.values():
+                with contextlib.suppress(OSError):
+                    for _ in range(_CONNECTIONS_MAX):
+                        stack.enter_context(self._connection(host.address))
+            return stack.pop_all().close
+
     def _write(self) -> None:
         for number in itertools.count(1):
             if self._ended.wait(_PAUSE):
@@ -190,12 +210,17 @@ class Postgres:
 
     def _query(self, address: str, text: str) -> list[str]:
         """Return the only column of a statement's rows. Raises OSError."""
+        with self._connection(address) as client:
+            return _exchange(client, b"Q", text.encode() + b"\0")
+
+    @contextlib.contextmanager
+    def _connection(self, address: str) -> Iterator[socket.socket]:
         kind = (socket.AF_INET, socket.SOCK_STREAM, 0)
         with socket_in(self._rack.switch_pid, *kind) as client:
             client.settimeout(_TIMEOUT)
             client.connect((address, 5432))
             _exchange(client, b"", struct.pack("!i", 3 << 16) + b"user\0postgres\0\0")
-            return _exchange(client, b"Q", text.encode() + b"\0")
+            yield client
 
 
 def _exchange(client: socket.socket, kind: bytes, body: bytes) -> list[str]:

@@ -4,10 +4,12 @@ Like a command, a scenario ends with the configuration that it began with.
 `schedule.SCENARIOS` says what is drawn for each.
 """
 
+import time
 from collections.abc import Callable, Mapping
 
 from scripts.lab.storm import administrator, checks, postgres
 from scripts.lab.storm.commands import Step, apply_step
+from scripts.lab.storm.faults import Heal
 from scripts.lab.storm.inspection import ViolationError, await_clean, inspect
 from scripts.lab.storm.rounds import RoundRunner
 from scripts.lab.storm.schedule import ADMINISTRATOR, Plan
@@ -23,6 +25,8 @@ _SLOW_RESOURCE = {
     "operations": {"stop": {"timeout": "4s"}},
 }
 _LAGGING_ROWS = 5
+_ACT_SECONDS = 20.0
+"""The longest time between an act on the database and the look at `status`."""
 
 
 def run_scenario(runner: RoundRunner, plan: Plan) -> None:
@@ -170,6 +174,65 @@ def _fill_data_disk(runner: RoundRunner, plan: Plan) -> None:
     runner.await_recovery("after the rejoin")
 
 
+def _restore_replica(runner: RoundRunner, plan: Plan) -> None:
+    """Rebuild a replica from a backup, and let it catch up over a slow link."""
+    site, database = runner.site, _database(runner)
+    runner.log(f"inject: {plan.other} replica is restored")
+    database.back_up(plan.other)
+    rows = len(database.acknowledged) + _LAGGING_ROWS
+
+    def problems() -> list[str]:
+        return ["not served: no row is written"] * (len(database.acknowledged) < rows)
+
+    _await(runner, "after the backup", problems)
+    site.ctl(f"resource ban {postgres.CLONE} {plan.other} --yes --wait")
+    database.restore(plan.other)
+    heal = database.delay_replica(plan.other)
+    site.ctl(f"resource unban {postgres.CLONE} {plan.other} --no-wait")
+    _cut_power_once_ok(runner, plan, heal)
+
+
+def _change_secret(runner: RoundRunner, plan: Plan) -> None:
+    runner.log("inject: the secret of the replication changes")
+    runner.site.ctl(f"secret set {postgres.SECRET}", str(plan.position))
+    _cut_power_once_ok(runner, plan, lambda: None)
+
+
+def _fill_connections(runner: RoundRunner, plan: Plan) -> None:
+    runner.log("inject: all connections are in use")
+    _cut_power_once_ok(runner, plan, _database(runner).fill_connections())
+
+
+def _cut_power_once_ok(runner: RoundRunner, plan: Plan, undo: Heal) -> None:
+    """Require a failover with every row as soon as `status` is OK after an act.
+
+    The act is undone only if `status` reports it, or after the power cut.
+    """
+    site, database = runner.site, _database(runner)
+
+    def problems() -> list[str]:
+        return ["status is not OK"] * (site.read("status")["health"] != "OK")
+
+    def lost_rows() -> list[str]:
+        if lost := database.lost_rows():
+            raise ViolationError(f"{lost} acknowledged rows are lost")
+        is_served = lost is not None and database.is_served
+        return ["not served: no row is written"] * (not is_served)
+
+    time.sleep(plan.position * _ACT_SECONDS)
+    if is_reported := bool(problems()):
+        runner.log("status reports the act")
+        undo()
+        _await(runner, "after the act", problems)
+    heal = runner.inject(*plan.injections)
+    if not is_reported:
+        time.sleep(WATCH_SECONDS)
+        undo()
+    _await(runner, "without the primary", lost_rows)
+    heal()
+    runner.await_recovery("after the primary has returned")
+
+
 def _database(runner: RoundRunner) -> postgres.Postgres:
     assert runner.site.postgres is not None
     return runner.site.postgres
@@ -198,4 +261,7 @@ _SCENARIOS = {
     "replica-lags-alone": _leave_only_lagging_replica,
     "data-disk-full": _fill_data_disk,
     ADMINISTRATOR: administrator.run_round,
+    "replica-restored": _restore_replica,
+    "secret-changed": _change_secret,
+    "connections-full": _fill_connections,
 }

@@ -25,6 +25,7 @@ class Scenario:
 
 _ISOLATIONS = ("black-hole", "cable-pulled")
 ADMINISTRATOR = "administrator"
+DATABASE_ACTS = ("replica-restored", "secret-changed", "connections-full")
 SCENARIOS = {
     "stop-overruns-isolated": Scenario("voter", _ISOLATIONS),
     "replica-lags-alone": Scenario("pg", ("power-cut", *_ISOLATIONS)),
@@ -32,6 +33,7 @@ SCENARIOS = {
     "stop-overruns": Scenario("voter"),
     "replica-lags": Scenario("pg", ("power-cut", *_ISOLATIONS)),
     ADMINISTRATOR: Scenario("voter"),
+    **dict.fromkeys(DATABASE_ACTS, Scenario("pg", ("power-cut",))),
 }
 """The faults of `scenarios.py`. They take turns, because chance would skip some."""
 FIRST_SCENARIO_ROUND, SCENARIO_PERIOD = 5, 3
@@ -158,9 +160,21 @@ def _scenario_of(number: int, faults: Sequence[str]) -> str | None:
     """Return the scenario whose turn it is in this round, if it is among `faults`."""
     if SCENARIOS.keys() >= set(faults):
         return faults[(number - 1) % len(faults)]
+    if act := database_act(number, faults):
+        return act
     turn, offset = divmod(number - FIRST_SCENARIO_ROUND, SCENARIO_PERIOD)
-    name = list(SCENARIOS)[turn % len(SCENARIOS)]
+    others = [each for each in SCENARIOS if each not in DATABASE_ACTS]
+    name = others[turn % len(others)]
     return name if turn >= 0 and not offset and name in faults else None
+
+
+def database_act(number: int, faults: Sequence[str]) -> str | None:
+    """Return the act of this round. They have every third, between the scenarios."""
+    acts = [each for each in DATABASE_ACTS if each in faults]
+    if acts and set(acts) == set(faults):
+        return acts[(number - 1) % len(acts)]
+    turn, offset = divmod(number - 1, SCENARIO_PERIOD)
+    return acts[turn % len(acts)] if acts and not offset else None
 
 
 def siege(seconds: float) -> Plan:

@@ -230,6 +230,7 @@ class Site:
             config = workload.pair_configuration(self.pair)
             (self.rack.shared / Path(workload.SHARE).name).mkdir()
         if self.postgres:
+            self.ctl(f"secret set {postgres.SECRET}", _FIRST_SECRET)
             self.postgres.start()
             self.postgres.add_to(config)
         if has_fencing:

@@ -161,6 +161,32 @@ def postmaster_frozen(site):
     site.await_service_or(lambda: shell(primary, f"kill -CONT {pid} || true"))
 
 
+def disk_full_with_recovery(site):
+    """Fill the disk of a primary whose crash recovery then lasts, as in a large one."""
+    with _slow_crash_recovery(site.primary()):
+        disk_full(site)
+
+
+def backend_crashed(site):
+    """Kill a backend of a primary whose crash recovery then lasts."""
+    primary = site.primary()
+    with _slow_crash_recovery(primary):
+        shell(primary, "pkill -KILL -f '[p]ostgres: .*shop shop'")
+        site.await_service()
+
+
+@contextlib.contextmanager
+def _slow_crash_recovery(host):
+    """Put a pipe in place of a file that the recovery reads, so that it never ends."""
+    file = "/var/lib/postgresql/15/main/pg_logical/replorigin_checkpoint"
+    sql(host, "CHECKPOINT")
+    shell(host, f"rm {file}; runuser -u postgres -- mkfifo {file}")
+    yield
+    shell(
+        host, f"test ! -p {file} || {{ rm {file}; pkill -KILL -x postgres || true; }}"
+    )
+
+
 def quorum_lost(site):
     """Cut all links three times, and let the database recover in between."""
     for seconds in CUT_SECONDS:
@@ -179,4 +205,11 @@ def _by_name(*faults):
 
 FAULTS = _by_name(move, reboot, power_cut, isolation, process_killed, primary_then_site)
 GALERA_FAULTS = _by_name(power_cut_with_address, power_cut_without_address)
-POSTGRESQL_FAULTS = _by_name(lagging_replica, disk_full, postmaster_frozen, quorum_lost)
+POSTGRESQL_FAULTS = _by_name(
+    lagging_replica,
+    disk_full,
+    disk_full_with_recovery,
+    backend_crashed,
+    postmaster_frozen,
+    quorum_lost,
+)

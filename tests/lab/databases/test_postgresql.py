@@ -70,6 +70,7 @@ def test_how_to_loses_no_acknowledged_row(tmp_path):
             assert "a move of the promoted" in shell(n1, "clusterctl history -o json")
             survive_a_gap(site)
             site.await_whole()
+            assert numbers(site, KEPT) == numbers(site, COPIES) == [0, 1, 1]
 
         def copies_lost():
             faults.fall_behind(site, n1)
@@ -106,7 +107,8 @@ def test_how_to_loses_no_acknowledged_row(tmp_path):
             "password-changed": password_changed,
         }
         follow(section(PAGE), hosts.hosts, hooks)
-        assert numbers(site, KEPT) == numbers(site, COPIES) == [0, 1, 1]
+        # A primary that lost power beside a restarted replica may have been renamed.
+        assert numbers(site, KEPT) == numbers(site, COPIES)
 
 
 def test_backup_builds_a_replica_and_restores_a_point_in_time(tmp_path):

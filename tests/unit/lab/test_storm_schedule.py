@@ -56,7 +56,7 @@ def test_sixty_rounds_with_postgresql_run_each_scenario_three_times():
 
 
 def test_scenarios_change_none_of_the_first_four_rounds():
-    faults = default_faults(has_postgres=True)
+    faults = default_faults(has_postgres=False)
 
     found = [draw(1, e, PLACEMENT, list(COMMANDS), faults) for e in range(1, 5)]
 

@@ -202,7 +202,7 @@ def stop_server(call: Call, files: Installation) -> None:
     kill_all(files.processes(), call)
     service.stop(polite=(), kill_after=0.0)
     if main is not None:  # PostgreSQL takes a zombie for the owner of its lock files.
-        poll(lambda: last_with(main.pid) is None, 1.0)
+        poll(lambda: last_with(main.pid) is None, min(3.0, call.remaining() / 2))
 
 
 def _shut_down(call: Call, files: Installation, postmaster: Process) -> None:

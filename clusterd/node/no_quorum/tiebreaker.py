@@ -208,6 +208,8 @@ class Tiebreaker:
         if wanted is not None and len(wanted.voters) == 1 and current.token == self.won:
             return current  # The loser has yet to find out that it is claimed.
         if wanted != replace(current, token="", is_armed=False):
+            if wanted is not None:  # These voters may have had a round just before.
+                self._due.pop(_key(Call.PREPARE, wanted), None)
             return None
         partner = partner_of(context.state, context.node)
         if partner is None:

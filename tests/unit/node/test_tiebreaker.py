@@ -174,3 +174,19 @@ def test_configured_agent_is_called_with_the_location():
     current = world.state(N2).tiebreaker
     assert (current.agent, current.location) == ("ocf:site:Lock", "bucket")
     assert current.is_armed
+
+
+def test_only_voter_has_its_round_at_once_also_after_a_recent_absence():
+    """Without the round, it would wait for an operator after its next boot."""
+    world = pair(SHARE + PREFERS % N1)
+
+    def voters():
+        current = world.state(N1).tiebreaker
+        return len(current.voters) if current else 0
+
+    for _ in range(2):
+        shut_down(world, N2)
+        power_off(world, N2)
+        world.until(lambda: voters() == 1, 2.5)
+        world.start(N2)
+        world.until(lambda: voters() == 2, 20.0)

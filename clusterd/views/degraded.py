@@ -6,7 +6,7 @@ An agent grades its reason with one of the prefixes of `clusterd.ocf.faults`.
 from collections.abc import Iterator, Sequence
 
 from clusterd.model.membership import MemberState
-from clusterd.model.names import ResourceName, history_name
+from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.resource import Clone
 from clusterd.model.result import OperationResult
 from clusterd.state.activity import promoted_nodes
@@ -63,7 +63,9 @@ def _degraded(
     return {**found, "hosts": list(nodes)}
 
 
-def _serves_only_from(state: Replicated, name: ResourceName, nodes: set[str]) -> bool:
+def _serves_only_from(
+    state: Replicated, name: ResourceName, nodes: set[NodeName]
+) -> bool:
     """Tell whether no instance outside `nodes` could serve the resource's clients."""
     top = state.configuration.top_of(name)
     if not isinstance(top, Clone):

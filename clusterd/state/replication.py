@@ -71,7 +71,8 @@ def _may_report(
     """Allow the recorded primary while it is promoted, and a running promotion.
 
     A promotion that does not yet name its node as the primary changes only `data`.
-    Any member may add to `outdated`, which only rules out promotions.
+    Any member may add to `outdated`, which only rules out promotions, but it may not
+    add another node that is the running primary.
     """
     node, new = command.node, command.record
     primitive = replicated_primitive(state.configuration, new.clone)
@@ -81,6 +82,10 @@ def _may_report(
     if new.outdated and state.format < OUTDATED_SERVERS_FORMAT:
         return False
     if old is not None and set(old.outdated) < set(new.outdated):
+        known = state.status.of(old.primary, primitive.name)
+        serves = bool(known and known.last) and may_be_promoted(known)
+        if serves and node != old.primary and old.primary in new.outdated:
+            return False
         return new == replace(old, revision=new.revision, outdated=new.outdated)
     if new.primary != node and (
         old is None or new != replace(old, revision=new.revision, data=new.data)

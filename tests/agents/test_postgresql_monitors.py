@@ -152,6 +152,8 @@ def test_primary_that_refuses_or_delays_its_clients_is_not_serving(site):
         site.await_warning("n1", f"{NOT_SERVING}commits wait for a replica")
     site.signal("n1", signal.SIGCONT)
 
+    site.sql("n1", "ALTER DATABASE postgres SET default_transaction_read_only = on")
+    assert "read_only" not in site.rehearse("n1")
     reload(site, "n1", "default_transaction_read_only = on")
     site.await_warning("n1", f"{NOT_SERVING}`default_transaction_read_only`")
 

@@ -147,31 +147,109 @@ def test_restored_primary_is_promoted_alone_only_with_the_override(pair):
     assert len(pair.kept("n2")) == 1
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("chosen", ["n1", "n2"])
-def test_restore_to_a_point_in_time_waits_for_the_operator(archiving, chosen):
-    site, backup = archiving, archiving.back_up("n1")
+def restore_to_a_point(site, node, *, source="n1", target="before"):
+    """Delete the only row, stop all servers, and restore one to the time before."""
+    site.settle()
+    backup = site.back_up(source)
     site.write()
     site.sql("n1", "SELECT pg_create_restore_point('before')", "DELETE FROM t")
     await_archive(site)
-    site.must("n1", "demote", "stop")
-    site.must("n2", "stop")
-    site.must("n3", "stop")
-    site.restore("n1", backup)
-    site.configure("n1", "recovery_target_name = 'before'")
-    site.configure("n1", "recovery_target_action = promote")
-    (site.data("n1") / "recovery.signal").touch()
-
+    if node == "n1":
+        site.must("n1", "demote")
+    for each in site.ports:
+        site.must(each, "stop")
+    site.restore(node, backup)
+    site.configure(node, f"recovery_target_name = '{target}'")
+    site.configure(node, "recovery_target_action = promote")
+    (site.data(node) / "recovery.signal").touch()
     for each in site.ports:
         site.must(each, "start")
 
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("restored", "source", "chosen", "kept"),
+    [
+        ("n1", "n1", "n1", [0, 1, 1]),
+        ("n1", "n1", "n2", [0, 0, 0]),
+        ("n2", "n3", "n2", [1, 0, 1]),
+    ],
+)
+def test_restore_to_a_point_in_time_waits_for_the_operator(
+    archiving, restored, source, chosen, kept
+):
+    site = archiving
+
+    restore_to_a_point(site, restored, source=source)
+
     assert site.outdated == {"n1", "n2", "n3"}
-    assert "--override outdated" in site.run("n1", "promote").reason
+    assert "--override outdated" in site.run(restored, "promote").reason
     force(site, chosen)
-    site.rows = int(chosen == "n1")
+    site.rows = int(chosen == restored)
     site.assert_complete()
-    kept = [len(site.kept(each)) for each in site.ports]
-    assert kept == ([0, 1, 1] if chosen == "n1" else [0, 0, 0])
+    assert [len(site.kept(each)) for each in site.ports] == kept
+
+
+@pytest.mark.long
+def test_recovery_that_misses_its_target_fails_with_the_reason(archiving):
+    restore_to_a_point(archiving, "n1", target="never")
+    archiving.cluster.set_available("n1", "n2", "n3", forced="n1")
+
+    refused = archiving.run("n1", "promote")
+
+    assert "recovery ended before configured recovery target" in refused.reason
+    assert archiving.outdated == {"n1", "n2", "n3"}
+
+
+@pytest.mark.long
+def test_timeline_of_another_server_in_the_archive_is_reported(archiving):
+    site = archiving
+    (site.directory / "archive/00000002.history").write_text("1\t0/100000\tdrill\n")
+    (stamp,) = site.directory.glob("n1-run/*.archive-read")
+    stamp.unlink()
+
+    assert "no replica could restart" in site.rehearse("n1")
+
+    site.must("n1", "demote")
+    site.must("n2", "promote")
+    site.must("n3", "stop", "start")
+    site.assert_complete()
+    assert site.rehearse("n2") == ""
+
+
+@pytest.mark.long
+def test_shutdown_of_all_nodes_records_the_acknowledged_position(pair):
+    snapshot = pair.snapshot("n2")
+    pair.write()
+    pair.cluster.set_available()  # All are in standby.
+    pair.must("n1", "demote", "stop")
+    pair.must("n2", "stop")
+    pair.restore("n2", snapshot)
+    pair.cluster.set_available("n1", "n2")
+
+    pair.must("n2", "start")
+
+    assert "has gone back" in pair.run("n2", "promote").reason
+
+
+@pytest.mark.long
+def test_server_that_cannot_be_kept_waits_until_its_commits_may_be_discarded(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        wal = site.data("n1") / "pg_wal"
+        wal.symlink_to(wal.rename(site.directory / "wal"))
+        site.bootstrap()
+        site.crash("n2")
+        site.sql("n1", "SET synchronous_commit = local", "INSERT INTO t VALUES (0)")
+        site.crash("n1")
+        site.must("n2", "start", "promote")
+        site.must("n1", "start")
+        site.await_warning("n1", "may have commits that the primary lacks")
+
+        (site.data("n1") / "clusterd.discard").touch()
+
+        site.assert_complete()
+        assert wal.is_symlink()
+        assert not (site.data("n1") / "clusterd.discard").exists()
 
 
 @pytest.mark.long

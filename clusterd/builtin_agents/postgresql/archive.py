@@ -9,7 +9,7 @@ from clusterd.ocf.faults import Failed
 
 _PLACEHOLDER = "# Reserved by another server.\n"
 _FETCHED = "pg_wal/clusterd.fetched"
-_RESTORE_SECONDS = 20.0
+_RESTORE_SECONDS = 5.0
 
 
 def reserve_timelines(files: Installation, skipped: range, lineage: Lineage) -> None:
@@ -38,13 +38,14 @@ def skip_archived_placeholder(files: Installation, name: str, command: str) -> b
     """
     if not name.endswith(".history") or files.read(f"pg_wal/{name}") != _PLACEHOLDER:
         return False
-    if command and not _is_archived(files, name, command):
+    if command and not is_archived(files, name, command):
         return False
     files.remove(f"pg_wal/archive_status/{name}.ready")
     return True
 
 
-def _is_archived(files: Installation, name: str, command: str) -> bool:
+def is_archived(files: Installation, name: str, command: str) -> bool:
+    """Tell whether the `restore_command` finds a file in time."""
     values = {"%f": name, "%p": _FETCHED, "%r": "0" * 24, "%%": "%"}
     line = re.sub("%[fpr%]", lambda found: values[found[0]], command)
     try:

@@ -128,5 +128,5 @@ def _outages(instance: Instance, status: ServerStatus) -> Iterator[str]:
             f"{NOT_SERVING}new clients are refused, because all connections are in use;"
             " end some, or raise `max_connections`"
         )
-    if settings["default_transaction_read_only"] == "on":
+    if status.is_read_only:
         yield f"{NOT_SERVING}`default_transaction_read_only` is on"

@@ -209,7 +209,7 @@ def record_shutdown(instance: Instance) -> None:
         return
     if control.state != "shut down":
         raise Failed("the primary was not shut down cleanly")
-    asked = replace(record, available=record.available & record.connected)
+    asked = replace(record, available=record.connected)
     replicas, _ = instance.replicas(asked)
     if complete := frozenset(
         n for n, e in replicas.items() if e.position >= control.end

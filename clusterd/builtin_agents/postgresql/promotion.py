@@ -243,8 +243,14 @@ def _recover_to_target(instance: Instance) -> _Candidate:
             return False
         return bool(status.is_paused)
 
-    start_server(instance, "", stops_at_target=True)
-    if not poll(has_paused, instance.call.remaining(reserve=10.0)):
+    try:
+        start_server(instance, "", stops_at_target=True)
+        is_at_target = poll(has_paused, instance.call.remaining(reserve=10.0))
+    except Failed as error:
+        poll(lambda: running_server(instance.call) is None, 1.0)
+        cause = last_error(instance) or f": {error}"
+        raise Failed(f"the recovery has failed{cause}") from None
+    if not is_at_target:
         raise Failed("the recovery has not reached its target; raise the timeout")
     return _Candidate(instance.identify(), {}, is_complete=False)
 

@@ -5,15 +5,19 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from clusterd.builtin_agents.postgresql.access import is_role_correct, update_role
-from clusterd.builtin_agents.postgresql.archive import skip_archived_placeholder
+from clusterd.builtin_agents.postgresql.archive import (
+    is_archived,
+    skip_archived_placeholder,
+)
 from clusterd.builtin_agents.postgresql.instance import ROLE, Instance, in_parallel
 from clusterd.builtin_agents.postgresql.settings import own_settings
 from clusterd.builtin_agents.postgresql.status import ServerStatus
+from clusterd.builtin_agents.postgresql.wal import Lineage
 from clusterd.ocf.faults import NO_FAILOVER, NOT_SERVING, Failed
 from clusterd.ocf.journal import log_info
 from clusterd.ocf.replication import Record
 
-_INTERVAL = 10.0
+_INTERVAL, _ARCHIVE_INTERVAL = 10.0, 120.0
 _XID_LIMIT = (1 << 31) - 3_000_000
 """The age of a database at which PostgreSQL refuses to write."""
 _SHARED = f"""
@@ -71,7 +75,8 @@ def _findings(
     if not status.is_standby and not is_role_correct(instance, password):
         log_info(f"correcting the password or the rights of the role {ROLE}")
         update_role(instance, password)
-    instance.identify()
+    if status.is_standby:
+        instance.identify()
     local = instance.query(_LOCAL)
     if not local["is_superuser"]:
         yield f"{NO_FAILOVER}the role {instance.files.user} is no superuser"
@@ -91,7 +96,7 @@ def _findings(
         yield f"{NO_FAILOVER}cannot query {node}: {error}"
     if not status.is_standby:
         yield from _differences(instance, local, reached)
-        yield from _primary_warnings(instance, local)
+        yield from _primary_warnings(instance, record, local)
 
 
 def _pending_restart(instance: Instance, local: Mapping[str, Any]) -> Iterator[str]:
@@ -141,7 +146,9 @@ def _differences(
         yield f"a failover would end archiving: it is off on {', '.join(nodes)}"
 
 
-def _primary_warnings(instance: Instance, local: Mapping[str, Any]) -> Iterator[str]:
+def _primary_warnings(
+    instance: Instance, record: Record, local: Mapping[str, Any]
+) -> Iterator[str]:
     files, name = instance.files, local["unarchived"]
     if (
         local["archives"]
@@ -150,6 +157,16 @@ def _primary_warnings(instance: Instance, local: Mapping[str, Any]) -> Iterator[
         and not skip_archived_placeholder(files, name, local["restore_command"])
     ):
         yield f"archiving fails for {name}, so WAL accumulates"
+    later = Lineage.parse(record.data).timeline + 1
+    if local["restore_command"] and instance.age("archive-read") > _ARCHIVE_INTERVAL:
+        is_taken = is_archived(files, f"{later:08X}.history", local["restore_command"])
+        instance.remember("foreign-timeline", str(later) if is_taken else "")
+        instance.stamp("archive-read")
+    if instance.recall("foreign-timeline") == str(later):
+        yield (
+            f"another server has archived timeline {later}, so no replica could"
+            " restart; switch over, which begins a later one"
+        )
     if local["xid_age"] >= _XID_LIMIT:
         yield f"{NOT_SERVING}transaction IDs are used up; run VACUUM in each database"
     elif local["xid_age"] >= _XID_LIMIT * 0.9:

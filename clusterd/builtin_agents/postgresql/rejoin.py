@@ -59,6 +59,8 @@ from clusterd.ocf.safe_files import rename_entry, replace_file
 _OWN_FILES = (".conf", ".crt", ".key")
 _CHECKPOINT_SECONDS = 3600.0
 _COPIES_MAX = 3
+_DISCARD = "clusterd.discard"
+"""A file by which the operator allows a rewind of commits that may be acknowledged."""
 _SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 
 
@@ -102,6 +104,7 @@ def _upstream_if_needed(instance: Instance, record: Record) -> Upstream | None:
 def _execute_replica(
     instance: Instance, record: Record, upstream: Upstream | None
 ) -> NoReturn:
+    instance.files.remove(_DISCARD)
     limits = [] if upstream is None else [upstream.limits]
     command = prepare_start(instance, record.primary, *limits)
     if record.revision:
@@ -140,11 +143,10 @@ def _repair(instance: Instance, record: Record, upstream: Upstream) -> None:
         own = {each: files.read(each) for each in names if files.has(MANAGED)}
         replace_file(saved, json.dumps(own), mode=0o600, durable=True)
     if repair is not Repair.REWIND or not _rewind(instance, record.primary):
-        _require_one_directory(files)
         instance.upstream(record)  # Delete nothing if the primary has gone meanwhile.
         if repair is Repair.KEEP_AND_COPY:
-            _require_room(instance, record.primary)
-            _keep(files)
+            _keep(instance, record)
+        _require_one_directory(files)
         _copy(instance, record.primary)
         copies += 1
     files.write(COPIES, str(copies))
@@ -173,10 +175,15 @@ def _needed_repair(instance: Instance, record: Record, upstream: Upstream) -> Re
     )
     obstacle = Obstacle.__members__.get(instance.recall("obstacle"))
     repair = choose_repair(data, lineage, upstream.ends, obstacle)
+    if repair is not Repair.KEEP_AND_COPY:
+        return repair
     shared = upstream.ends.get(data.end.timeline)
-    if repair is Repair.KEEP_AND_COPY and shared and not data.is_standby:
-        has_commits = files.may_have_commit(data.end._replace(lsn=shared), control)
-        data = data._replace(has_own_commits=has_commits)
+    has_commits = not files.has(_DISCARD) and (
+        not shared
+        or data.is_standby
+        or files.may_have_commit(data.end._replace(lsn=shared), control)
+    )
+    data = data._replace(has_own_commits=has_commits)
     return choose_repair(data, lineage, upstream.ends, obstacle)
 
 
@@ -189,16 +196,13 @@ def _require_version(files: Installation, record: Record, upstream: Upstream) ->
         )
 
 
-def _require_room(instance: Instance, primary: str) -> None:
-    """Raise Failed if the copy would fit only without the data that is to be kept."""
+def _has_room_for_both(instance: Instance, primary: str) -> bool:
+    """Return False if the copy would fit only without the data that is to be kept."""
     files = instance.files
     needed = int(instance.sql(_SIZE, primary, seconds=_CHECKPOINT_SECONDS))
     free = shutil.disk_usage(files.data).free
-    if free < needed <= free + sum(e.lstat().st_size for e in files.data.rglob("*")):
-        raise Failed(
-            f"{files.data} may have data that the primary lacks, and there is no room"
-            " for a copy beside it; move its contents away"
-        )
+    own = (each.lstat().st_size for each in files.data.rglob("*"))
+    return needed <= free or needed > free + sum(own)
 
 
 def _has_group_access(files: Installation) -> bool:
@@ -215,9 +219,13 @@ def require_mounted(data: Path) -> None:
             raise Failed(f"{each} is in /etc/fstab, but is not mounted")
 
 
-def _require_one_directory(files: Installation) -> None:
+def _is_spread(files: Installation) -> bool:
     wal = files.data / "pg_wal"
-    if wal.is_symlink() or wal.is_mount() or any(files.data.glob("pg_tblspc/*")):
+    return wal.is_symlink() or wal.is_mount() or any(files.data.glob("pg_tblspc/*"))
+
+
+def _require_one_directory(files: Installation) -> None:
+    if _is_spread(files):
         raise Failed(
             "it needs a new copy, but has tablespaces or a separate WAL directory; copy"
             " it by hand with `pg_basebackup -R`, into a directory of mode 0700"
@@ -230,16 +238,28 @@ def _set_mode(files: Installation, mode: int) -> None:
         sync(files.data)
 
 
-def _keep(files: Installation) -> None:
+def _keep(instance: Instance, record: Record) -> None:
+    """Rename the data directory, or raise Failed with the operator's choices."""
+    files, lineage = instance.files, Lineage.parse(record.data)
     name = f"{files.data.name}.{time.strftime('%Y%m%dT%H%M%S')}"
-    try:
-        rename_entry(files.datadir, name)
-    except OSError as error:
-        raise Failed(
-            f"{files.data} may have data that the primary lacks, and cannot be renamed"
-            f" ({error.strerror}); move its contents away"
-        ) from None
-    _record(f"the former data is kept in {files.data.with_name(name)}")
+    if _is_spread(files):
+        obstacle = "it has tablespaces or a separate WAL directory"
+    elif not _has_room_for_both(instance, record.primary):
+        obstacle = "there is no room for a copy beside it"
+    else:
+        try:
+            rename_entry(files.datadir, name)
+        except OSError as error:
+            obstacle = f"it cannot be renamed ({error.strerror})"
+        else:
+            _record(f"the former data is kept in {files.data.with_name(name)}")
+            return
+    hint, control = "move its contents away", files.control()
+    if control.system == lineage.system and control.end.timeline < lineage.timeline:
+        hint += f", or to discard those commits: touch {files.data / _DISCARD}"
+    raise Failed(
+        f"{files.data} may have commits that the primary lacks, and {obstacle}; {hint}"
+    )
 
 
 def _record(text: str) -> None:

@@ -27,8 +27,7 @@ def is_backup(files: Installation) -> bool:
 
 def has_recovery_target(files: Installation) -> bool:
     """Tell whether the data was restored in order to recover it to a point in time."""
-    is_pending = files.has(RECOVERY) and not files.has(STANDBY)
-    return is_pending and any(map(files.setting, TARGETS))
+    return files.has(RECOVERY) and any(map(files.setting, TARGETS))
 
 
 def has_acknowledged_wal(
@@ -56,12 +55,21 @@ def check_stopped_data(instance: Instance, record: Record) -> None:
         files, control, lineage
     )
     was_recovered = has_gone_back and control.end.timeline > lineage.timeline
-    has_no_primary = bool(lineage.shutdown) or record.primary == instance.node
-    if has_no_primary and (was_recovered or has_recovery_target(files)):
+    if (was_recovered or has_recovery_target(files)) and not _has_primary(
+        instance, record
+    ):
         instance.remember("restored", "true")
-        report_outdated(record, frozenset(instance.members))
-    elif has_gone_back or is_backup(files):
-        report_outdated(record, frozenset({instance.node} & _trusted(record)))
+        if report_outdated(record, frozenset(instance.members)):
+            return
+    if has_gone_back or is_backup(files):
+        trusted = {record.primary, *record.synchronous}
+        report_outdated(record, frozenset({instance.node} & trusted))
+
+
+def _has_primary(instance: Instance, record: Record) -> bool:
+    with suppress(Failed):
+        return bool(instance.upstream(record))
+    return False
 
 
 def check_replica_position(
@@ -77,13 +85,14 @@ def check_replica_position(
         report_outdated(record, record.synchronous)
 
 
-def report_outdated(record: Record, nodes: Nodes) -> None:
-    """Have the cluster refuse these servers, whose promotion would otherwise fail."""
-    if not nodes <= record.outdated:
-        log_warning(f"the data on {', '.join(sorted(nodes))} is outdated")
-        # This fails before `finalize`, and if the record has just changed.
-        with suppress(Failed):
-            mark_outdated(record, nodes)
+def report_outdated(record: Record, nodes: Nodes) -> bool:
+    """Have the cluster refuse to promote these servers; tell whether it will."""
+    try:
+        mark_outdated(record, nodes)
+    except Failed as error:  # As before `finalize`. A promotion checks the data too.
+        log_warning(str(error))
+        return False
+    return True
 
 
 def restore_advice(instance: Instance) -> str:
@@ -93,7 +102,3 @@ def restore_advice(instance: Instance) -> str:
         "it was restored to a point in time; to continue from there without the later"
         f" commits: clusterctl move {clone} {instance.node} --override outdated"
     )
-
-
-def _trusted(record: Record) -> set[str]:
-    return {record.primary, *record.synchronous}

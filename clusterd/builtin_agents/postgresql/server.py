@@ -97,9 +97,9 @@ def prepare_start(
     if source is not None:
         control = files.control()
         limits = (*limits, control.limits)
-        if not stops_at_target:
-            files.write(STANDBY)
-            files.remove(RECOVERY)
+        # A backup that was taken from a replica can have both files.
+        files.remove(STANDBY if stops_at_target else RECOVERY)
+        files.write(RECOVERY if stops_at_target else STANDBY)
         _remove_unreached_timelines(files, control.end.timeline)
     command = server_command(instance, *limits, stops_at_target=stops_at_target)
     write_settings(instance, replica_settings(instance, source or ""))
@@ -181,10 +181,14 @@ def last_error(instance: Instance) -> str:
         paths.sort(key=lambda each: -each.stat().st_mtime)
     for path in paths:
         with suppress(OSError), open(path, "rb", opener=open_file) as file:
-            file.seek(max(0, file.seek(0, 2) - 1000))
+            file.seek(max(0, file.seek(0, 2) - 2000))
             text = file.read().decode(errors="replace")
             if found := re.findall("(?:FATAL|PANIC): +(.*)", text):
-                return f"; last error in {path}: {found[-1]}"
+                # Clients that are rejected meanwhile are not the cause.
+                causes = [
+                    e for e in found if not e.startswith("the database system is")
+                ]
+                return f"; last error in {path}: {(causes or found)[-1]}"
     return ""
 
 

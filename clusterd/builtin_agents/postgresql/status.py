@@ -26,11 +26,12 @@ SELECT json_build_object(
         WHERE wait_event = 'SyncRep' ORDER BY age(backend_xid) DESC NULLS LAST LIMIT 1),
     'is_writing', EXISTS (SELECT FROM pg_stat_activity
         WHERE backend_type = 'client backend' AND wait_event_type IN ('IO', 'LWLock')
-        AND (wait_event ~* '^wal(?!read)'
-            OR backend_xid IS NOT NULL AND wait_event ~ '^DataFile(Write|Extend)')),
+        AND wait_event ~* '^wal(?!read)'),
+    'is_read_only', EXISTS (SELECT FROM pg_file_settings JOIN pg_settings USING (name)
+        WHERE name = 'default_transaction_read_only' AND applied AND reset_val = 'on'),
     'settings', (SELECT json_object_agg(name, reset_val) FROM pg_settings
         WHERE name ~ '^(max|primary|synchronous|hba)_|reserved_connections$'
-            OR name IN ('wal_block_size', 'default_transaction_read_only')))
+            OR name = 'wal_block_size'))
 """  # noqa: S608  # Only constants.
 
 
@@ -64,7 +65,9 @@ class ServerStatus(NamedTuple):
     oldest_waiter: str | None
     """The oldest transaction that waits for a synchronous replica."""
     is_writing: bool
-    """A client waits for a write to the disk."""
+    """A client waits for a write of WAL."""
+    is_read_only: bool
+    """The whole server defaults to read-only transactions."""
     settings: dict[str, str]
 
     def streaming(self, instance: Instance) -> dict[str, Sender]:

@@ -188,6 +188,7 @@ def test_any_member_can_only_add_outdated_servers():
     log = recorded(N2, N3)
 
     log.refused(report(log, N2, outdated=(N2,), data="x"))
+    log.refused(report(log, N2, outdated=(N1, N2)))
     log.accepted(report(log, N2, outdated=(N2,)))
 
     log.refused(report(log, N2, outdated=()))
@@ -212,6 +213,7 @@ def test_outdated_servers_need_format_6():
 )
 def test_outdated_server_counts_as_missing(outdated, copies, without, expected):
     log = recorded(N2, N3, copies=copies)
+    log.do(N1, "demote", "db:0")
     log.accepted(report(log, N2, outdated=outdated))
 
     assert promotable(log, without) == expected

@@ -134,7 +134,7 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             assert "failed on" not in history[history.index("system shutdown") :]
 
         def all_fail():
-            """The last primary returns empty, and with only an empty replica."""
+            """Let the last primary return empty, with only an empty replica."""
             site.await_whole()
             replicated, last = site.await_copies(), site.primary()
             empty, complete = site.others(last)

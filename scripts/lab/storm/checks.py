@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from scripts.lab.storm import postgres
 from scripts.lab.storm.commands import Step
-from scripts.lab.storm.postgres import SERVER
 from scripts.lab.storm.sightings import PROMOTED, Response, Views
 from scripts.lab.storm.workload import (
     MANAGED_FILE,
@@ -23,6 +23,7 @@ from scripts.lab.storm.workload import (
 )
 
 SECRET_FILE = f"/etc/clusterd/secrets/{SECRET}"
+_DATABASE_SECRET_FILE = f"/etc/clusterd/secrets/{postgres.SECRET}"
 _WITHOUT_ACTIVITY = ("fence:", "stonith:", "ocf:clusterd:Alert", "clusterd:Alert")
 _KEEPER = "sleep infinity"
 """The parent that `clusterd:Process` gives each of its processes."""
@@ -202,7 +203,8 @@ def check_files(state: Tree, views: Views) -> list[str]:
                 found.append(
                     f"not in effect: {path} on {host} is {text!r}, not {texts[0]!r}"
                 )
-        found += [f"left behind: {e} on {host}" for e in view.files if e not in wanted]
+        others = view.files.keys() - wanted.keys() - {_DATABASE_SECRET_FILE}
+        found += [f"left behind: {each} on {host}" for each in sorted(others)]
     if len({view.files.get(SECRET_FILE) for view in views.values()} - {None}) > 1:
         found.append("not in effect: the hosts have different values of the secret")
     if len({view.ca for view in views.values()}) > 1 and not state["is_rotating"]:
@@ -330,7 +332,9 @@ def check_status(
     found = []
     for each in _primitives(status["resources"]):
         name = each["name"].partition(":")[0]
-        if name == SERVER:  # `postgres` checks it, and `pg-ip` shows its primary.
+        if (
+            name == postgres.SERVER
+        ):  # `postgres` checks it, and `pg-ip` shows its primary.
             continue
         if each["state"] not in ("started", "stopped"):
             found.append(f"{each['name']} is {each['state']}")

@@ -1,15 +1,16 @@
 """The Galera agent's monitor notices each state in which clients cannot commit."""
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
 import time
 from contextlib import ExitStack, contextmanager
+from pathlib import Path
 
 import pytest
 
+from tests.agents.delayed_syncs import wrap_program
 from tests.agents.galera_members import (
     MARKS,
     await_monitor,
@@ -29,17 +30,6 @@ from tests.agents.galera_members import (
 
 pytestmark = MARKS
 
-SYNCS = """
-#include <sys/syscall.h>
-#include <unistd.h>
-static long sync_late(long call, int file) {
-    while (!access(HOME "/hang", F_OK)) usleep(100000);
-    if (!access(HOME "/slow", F_OK)) sleep(2);
-    return syscall(call, file);
-}
-int fsync(int file) { return sync_late(SYS_fsync, file); }
-int fdatasync(int file) { return sync_late(SYS_fdatasync, file); }
-"""
 WRITES = """DELIMITER //
 LOOP INSERT INTO shop.t VALUES (CONNECTION_ID(), 0) ON DUPLICATE KEY UPDATE j = j + 1;
 END LOOP"""
@@ -57,16 +47,7 @@ def nodes(site):
 
 
 def with_delayed_syncs(node):
-    """Let syncs take 2 s while the file `slow` exists, and hang while `hang` does."""
-    if shutil.which("cc") is None:
-        pytest.skip("needs the package gcc")
-    library, wrapper = home(node) / "syncs.so", home(node) / "mariadbd"
-    command = ["cc", "-shared", "-fPIC", f'-DHOME="{home(node)}"', "-o", library]
-    subprocess.run([*command, "-xc", "-"], input=SYNCS, text=True, check=True)
-    wrapper.write_text(
-        f'#!/bin/sh\nLD_PRELOAD={library} exec /usr/sbin/mariadbd "$@"\n'
-    )
-    wrapper.chmod(0o755)
+    wrapper = wrap_program(Path("/usr/sbin/mariadbd"), home(node))
     return node.having(binary=str(wrapper))
 
 

@@ -6,16 +6,19 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 
 import pytest
 
 from clusterd.builtin_agents.postgresql.installation import find_installation
 from clusterd.ocf.faults import NO_FAILOVER, NOT_SERVING
+from tests.agents.delayed_syncs import wrap_program
 from tests.agents.postgresql_site import postgresql_site
 
 pytestmark = [pytest.mark.process, pytest.mark.light]
 
 FAILED_PROMOTED = 9
+BUSY_SECONDS = 600
 
 
 @pytest.fixture
@@ -38,6 +41,15 @@ def clients(site, node, statement, count=1):
 def reload(site, node, line):
     site.configure(node, line)
     site.must(node, "reload-agent")
+
+
+def other_programs(site):
+    """Give the agent a directory with all programs but `postgres`, and return it."""
+    (other := site.directory / "bin").mkdir()
+    for each in site.bindir.glob("p[gs][_q]*"):
+        (other / each.name).symlink_to(each)
+    site.parameters["bindir"] = str(other)
+    return other
 
 
 def await_failure(site):
@@ -256,14 +268,40 @@ def test_member_with_another_major_version_gets_no_copy(bindir):
         site.bootstrap()
         site.must("n2", "stop")
         shutil.rmtree(site.data("n2"))
-        (other := site.directory / "bin").mkdir()
-        for each in bindir.glob("p[gs][_q]*"):
-            (other / each.name).symlink_to(each)
+        other = other_programs(site)
         (other / "postgres").write_text("#!/bin/sh\necho 'postgres (PostgreSQL) 99.1'")
         (other / "postgres").chmod(0o755)
-        site.parameters["bindir"] = str(other)
 
         site.must("n2", "start")
 
         site.await_warning("n2", "has version 99")
         assert not site.data("n2").exists()
+
+
+@pytest.mark.long
+def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(bindir):
+    with postgresql_site(bindir) as site, contextlib.ExitStack() as stack:
+        home = wrap_program(bindir / "postgres", other_programs(site)).parent
+        site.configure(
+            "n1", "fsync = on\nmax_connections = 40\ncheckpoint_timeout = 60"
+        )
+        site.bootstrap()
+        site.program("pgbench", "-iq", site.conninfo("n1"))
+        site.settle()
+        (home / "slow").touch()
+        stack.callback((home / "slow").unlink)
+        for script in ("simple-update", "select-only"):  # The second saturates the CPU.
+            words = ("-n", "-c8", f"-T{2 * BUSY_SECONDS}", f"-b{script}")
+            command = [bindir / "pgbench", *words, site.conninfo("n1")]
+            load = stack.enter_context(subprocess.Popen(command, user="postgres"))
+            stack.callback(load.kill)
+
+        end, seen = time.monotonic() + BUSY_SECONDS, set()
+        while time.monotonic() < end:
+            results = (site.run(each, "monitor") for each in site.ports)
+            seen |= {(each.code, each.reason) for each in results}
+            time.sleep(2)
+
+        assert {code for code, _ in seen} <= {0, 8, 190, 191}, seen
+        assert not any(NOT_SERVING in reason for _, reason in seen), seen
+        assert int(site.sql("n1", "SELECT count(*) FROM pgbench_history")) > 100

@@ -322,3 +322,39 @@ def test_backup_on_one_node_is_restored_once_the_record_has_ended(site):
     site.must("promote", "n3")
     site.settle("n3")
     assert site.holders("first") == set(NODES)
+
+
+def restart_from_snapshot(site):
+    """Leave the data only in dump.rdb, as before `appendonly yes` is configured."""
+    site.cli("n1", "save")
+    site.must("stop", *NODES)
+    shutil.rmtree(site.data("n1") / "appendonlydir")
+    site.running.add("n1")
+    return site.run("n1", "start")
+
+
+@pytest.mark.long
+def test_first_start_refuses_to_ignore_a_snapshot(site):
+    (site.directory / "memory/.record").unlink()
+    snapshot = site.data("n1") / "dump.rdb"
+
+    assert f"ignores the data in {snapshot}" in restart_from_snapshot(site).reason
+    site.must("stop", "n1")
+    assert b"first" in snapshot.read_bytes()
+
+    shutil.rmtree(site.data("n1") / "appendonlydir")
+    snapshot.rename(site.data("n1") / "appendonly.aof")
+    site.must("start", "n1")
+    assert site.holders("first") == {"n1"}
+
+
+@pytest.mark.long
+def test_later_start_keeps_an_ignored_snapshot(site):
+    assert restart_from_snapshot(site).code == 0
+    site.must("stop", "n1")
+
+    (kept,) = site.kept("n1")
+    assert b"first" in (kept / "dump.rdb").read_bytes()
+
+    site.must("start", "n1")  # The stop has saved an empty snapshot.
+    assert site.kept("n1") == [kept]

@@ -1,9 +1,11 @@
 """Decide whether a replica may be promoted, and make it follow the primary."""
 
+import re
 import time
+from contextlib import suppress
 from pathlib import Path
 
-from clusterd.builtin_agents.redis.client import Client
+from clusterd.builtin_agents.redis.client import Client, NoResponse
 from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
 from clusterd.builtin_agents.redis.positions import NONE, Server, Term, first_primary
 from clusterd.ocf.command import run_command
@@ -11,6 +13,7 @@ from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_warning
 from clusterd.ocf.launch import owner
 from clusterd.ocf.replication import Record
+from clusterd.ocf.safe_files import open_file
 
 KEPT_PREFIX = "clusterd-kept-"
 _KEPT_MAX = 3
@@ -20,6 +23,46 @@ for each; do [ ! -e "$each" ] || cp -al "$each" "$0.new" || exit; done
 mv "$0.new" "$0" && sync -f "$0"
 """
 """Hard links suffice: a resynchronization replaces the files, and changes none."""
+_FIRST_DATABASE = re.compile(rb"\xfe[\x00-\x3f]\xfb")
+"""The opcodes SELECTDB and RESIZEDB, which precede the keys in a snapshot."""
+_EMPTY_SNAPSHOT_MAX = 512
+_CHECKSUM_BYTES = 8
+
+
+def protect_snapshot(
+    instance: Instance, client: Client, own: Server, record: Record
+) -> None:
+    """Keep a snapshot that a new server has ignored, and would overwrite at its stop.
+
+    With `appendonly yes`, Redis starts empty if it has no append-only file. Before the
+    first promotion, this ends the server and raises Failed: it could be promoted.
+    """
+    if own.info["aof_enabled"] != "1" or own.keys or own.position != NONE:
+        return
+    directory = client.setting("dir")
+    snapshot = f"{directory}/{client.setting('dbfilename')}"
+    if not _has_keys(snapshot):
+        return
+    problem = f"with `appendonly yes`, Redis ignores the data in {snapshot}"
+    if record.revision:
+        log_warning(f"{problem}; kept it in {_keep_files(instance, client)}")
+        return
+    appended = f"{directory}/{client.setting('appendfilename')}"
+    subdirectory = client.setting("appenddirname")
+    with suppress(NoResponse):
+        client.call("SHUTDOWN", "NOSAVE")
+    also = f" and delete {subdirectory}" if subdirectory else ""
+    raise Failed(f"{problem}; move it away, or rename it to {appended}{also}")
+
+
+def _has_keys(snapshot: str) -> bool:
+    try:
+        with open(snapshot, "rb", opener=open_file) as file:
+            head = file.read(_EMPTY_SNAPSHOT_MAX + 1)
+    except FileNotFoundError:
+        return False
+    is_large = len(head) > _EMPTY_SNAPSHOT_MAX
+    return is_large or bool(_FIRST_DATABASE.search(head[:-_CHECKSUM_BYTES]))
 
 
 def elect_first_primary(
@@ -88,6 +131,13 @@ def _keep_data(instance: Instance, client: Client, own: Server, primary: str) ->
         and own.info["rdb_changes_since_last_save"] != "0"
     ):
         client.call("SAVE")
+    target = _keep_files(instance, client)
+    instance.remember("kept", str(own.position))
+    log_warning(f"{primary} may lack writes of this server; kept its data in {target}")
+
+
+def _keep_files(instance: Instance, client: Client) -> str:
+    """Link the server's files into a new directory, and return its path."""
     directory = client.setting("dir")
     names = map(client.setting, ("dbfilename", "appenddirname", "appendfilename"))
     target = (
@@ -96,11 +146,10 @@ def _keep_data(instance: Instance, client: Client, own: Server, primary: str) ->
     earlier = sorted(Path(directory).glob(f"{KEPT_PREFIX}*Z"))
     files = (f"{directory}/{each}" for each in names if each)
     _run(instance, "sh", "-c", _LINK_FILES, target, *files)
-    instance.remember("kept", str(own.position))
-    log_warning(f"{primary} may lack writes of this server; kept its data in {target}")
     for each in earlier[: 1 - _KEPT_MAX]:
         log_warning(f"deleting the oldest kept data, {each}")
         _run(instance, "rm", "-rf", str(each))
+    return target
 
 
 def _run(instance: Instance, *argv: str) -> None:

@@ -358,3 +358,23 @@ def test_later_start_keeps_an_ignored_snapshot(site):
 
     site.must("start", "n1")  # The stop has saved an empty snapshot.
     assert site.kept("n1") == [kept]
+
+
+@pytest.mark.long
+def test_data_from_before_the_last_promotion_is_recorded_as_outdated(site):
+    backup = site.directory / "backup"
+    subprocess.run(["cp", "-a", site.data("n2"), backup], check=True)
+    site.must("demote", "n1")
+    site.must("promote", "n2")
+    site.crash(*NODES)
+    shutil.rmtree(site.data("n2"))
+    backup.rename(site.data("n2"))
+    site.must("start", "n2")
+
+    assert "--override outdated" in site.run("n2", "promote").reason
+    # `move` accepts the override only for a server that the record rules out.
+    assert site.cluster.replication().get("outdated") == "n2"
+
+    site.cluster.set_available("n2", forced="n2")
+    site.must("promote", "n2")
+    assert not site.cluster.replication().get("outdated")

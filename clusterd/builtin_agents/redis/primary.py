@@ -7,7 +7,7 @@ from dataclasses import replace
 from clusterd.builtin_agents.redis.client import KEY, Client
 from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
 from clusterd.builtin_agents.redis.positions import NONE, Position, Server, Term
-from clusterd.builtin_agents.redis.replica import elect_first_primary
+from clusterd.builtin_agents.redis.replica import elect_first_primary, report_outdated
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.replication import Record, read_record, store_record
 
@@ -94,6 +94,7 @@ def _compare(
     if is_forced:
         return own, peers
     if own.position < term.base:
+        report_outdated(instance, record)
         raise Failed(
             "this server's data is older than at the last promotion; to use it anyway:"
             f" clusterctl move CLONE {instance.node} --override outdated"
@@ -174,5 +175,10 @@ def _with_replicas(
     """Return a record by which any one of the replicas may be promoted."""
     copies = max(1, len(replicas))
     return replace(
-        record, synchronous=replicas, copies=copies, connected=connected, required=0
+        record,
+        synchronous=replicas,
+        copies=copies,
+        connected=connected,
+        required=0,
+        outdated=frozenset(),
     )

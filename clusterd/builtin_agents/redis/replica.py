@@ -12,7 +12,7 @@ from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_warning
 from clusterd.ocf.launch import owner
-from clusterd.ocf.replication import Record
+from clusterd.ocf.replication import Record, mark_outdated
 from clusterd.ocf.safe_files import open_file
 
 KEPT_PREFIX = "clusterd-kept-"
@@ -85,6 +85,16 @@ def update_score(instance: Instance, own: Server, record: Record, source: str) -
         return why
     instance.set_score(is_eligible=own.position != NONE)
     return ""
+
+
+def report_outdated(instance: Instance, record: Record) -> bool:
+    """Have the cluster promote this server only by override; tell whether it will."""
+    try:
+        mark_outdated(record, frozenset({instance.node}))
+    except Failed as error:  # As before `finalize`. A promotion checks the data too.
+        log_warning(str(error))
+        return False
+    return True
 
 
 def follow(instance: Instance, client: Client, own: Server, record: Record) -> str:

@@ -378,3 +378,34 @@ def test_data_from_before_the_last_promotion_is_recorded_as_outdated(site):
     site.cluster.set_available("n2", forced="n2")
     site.must("promote", "n2")
     assert not site.cluster.replication().get("outdated")
+
+
+@pytest.mark.long
+def test_replica_that_has_lost_only_the_position_is_promoted_by_override(site):
+    site.cli("n1", "-n", "15", "flushdb")
+    site.write("n1", "second")
+    assert site.run("n2", "monitor").code == 0
+    assert not site.cluster.replication().get("outdated")
+
+    site.crash("n1")
+    site.monitor_all()
+    assert site.cluster.to_promote() == {"n2", "n3"}
+    assert set(site.cluster.replication()["outdated"].split()) == {"n2", "n3"}
+    assert "does not have the cluster's data" in site.run("n2", "promote").reason
+
+    site.cluster.set_available("n2", "n3", forced="n2")
+    site.must("promote", "n2")
+    site.settle("n2")
+    assert site.holders("second") == {"n2", "n3"}
+    assert len(site.kept("n3")) == 1
+
+    # n3 keeps its data again, although its position is the same as last time.
+    site.must("start", "n1")
+    site.settle("n2")
+    site.cli("n2", "-n", "15", "flushdb")
+    site.write("n2", "third")
+    site.crash("n2")
+    site.cluster.set_available("n1", "n3", forced="n1")
+    site.must("promote", "n1")
+    site.settle("n1")
+    assert len(site.kept("n3")) == 2

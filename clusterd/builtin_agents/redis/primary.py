@@ -89,7 +89,7 @@ def _compare(
         if is_forced or not loading or time.monotonic() > deadline:
             break
         time.sleep(0.25)
-    if own.position == NONE:
+    if own.position == NONE and not (is_forced and own.keys):
         raise Failed("this server does not have the cluster's data")
     if is_forced:
         return own, peers

@@ -83,8 +83,25 @@ def update_score(instance: Instance, own: Server, record: Record, source: str) -
         node, why = elect_first_primary(instance, own, source)
         instance.set_score(is_eligible=node == instance.node)
         return why
-    instance.set_score(is_eligible=own.position != NONE)
+    is_eligible = own.position != NONE or _offer_for_override(instance, own, record)
+    instance.set_score(is_eligible=is_eligible)
     return ""
+
+
+def _offer_for_override(instance: Instance, own: Server, record: Record) -> bool:
+    """Tell whether an override may promote a server that has no position.
+
+    A flush or an eviction removes the position on all servers. If the primary fails
+    before it writes the next one, no server can show that it has the cluster's data.
+    This first records the server as outdated, so that only an override promotes it.
+    """
+    if own.is_loading or not own.keys:
+        return False
+    recorded = {record.primary, *record.synchronous}
+    peers, _ = instance.servers(recorded - record.outdated - {instance.node})
+    if any(e.is_primary or e.is_loading or e.position != NONE for e in peers.values()):
+        return False
+    return instance.node not in recorded or report_outdated(instance, record)
 
 
 def report_outdated(instance: Instance, record: Record) -> bool:
@@ -111,6 +128,7 @@ def follow(instance: Instance, client: Client, own: Server, record: Record) -> s
                 _keep_data(instance, client, own, node)
             client.call("REPLICAOF", *instance.endpoint(node))
         elif own.is_linked:
+            instance.remember("kept", None)  # It may lose its position again.
             return ""
         if is_copying:
             return f"{IN_PROGRESS}copying the data of {node}"
@@ -121,6 +139,8 @@ def follow(instance: Instance, client: Client, own: Server, record: Record) -> s
         client.call("REPLICAOF", *NOWHERE)
     if node in errors and node in record.available:
         return f"cannot query the primary, {node}: {errors[node]}"
+    if own.position == NONE and instance.recall("score"):
+        return "it has data but no position, so only an override promotes it"
     if own.position == NONE:
         return _without_data(instance, record)
     return ""

@@ -5,6 +5,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -409,3 +410,17 @@ def test_replica_that_has_lost_only_the_position_is_promoted_by_override(site):
     site.must("promote", "n1")
     site.settle("n1")
     assert len(site.kept("n3")) == 2
+
+
+@pytest.mark.long
+def test_primary_that_is_blocked_by_a_script_is_not_serving(site):
+    site.cli("n1", "config", "set", "busy-reply-threshold", "100")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.cli, "n1", "eval", "while true do end", "0")
+        try:
+            reason = site.reason("n1", 191)
+        finally:
+            site.cli("n1", "script", "kill")
+
+    assert reason.startswith("not serving: cannot query Redis: BUSY")
+    site.settle("n1")

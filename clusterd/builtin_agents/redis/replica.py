@@ -3,7 +3,6 @@
 import re
 import time
 from contextlib import suppress
-from pathlib import Path
 
 from clusterd.builtin_agents.redis.client import Client, NoResponse
 from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
@@ -16,7 +15,6 @@ from clusterd.ocf.replication import Record, mark_outdated
 from clusterd.ocf.safe_files import open_file
 
 KEPT_PREFIX = "clusterd-kept-"
-_KEPT_MAX = 3
 _LINK_FILES = """
 rm -rf "$0.new" && mkdir "$0.new" || exit
 for each; do [ ! -e "$each" ] || cp -al "$each" "$0.new" || exit; done
@@ -173,12 +171,8 @@ def _keep_files(instance: Instance, client: Client) -> str:
     target = (
         f"{directory}/{KEPT_PREFIX}{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
     )
-    earlier = sorted(Path(directory).glob(f"{KEPT_PREFIX}*Z"))
     files = (f"{directory}/{each}" for each in names if each)
     _run(instance, "sh", "-c", _LINK_FILES, target, *files)
-    for each in earlier[: 1 - _KEPT_MAX]:
-        log_warning(f"deleting the oldest kept data, {each}")
-        _run(instance, "rm", "-rf", str(each))
     return target
 
 

@@ -138,6 +138,20 @@ def test_only_the_member_that_causes_endless_flow_control_fails(nodes):
 
 
 @pytest.mark.long
+def test_dump_with_table_locks_fails_no_server_while_no_commit_waits(nodes):
+    first, second = nodes
+    form(nodes)
+
+    with holding(second, "LOCK TABLES shop.t READ LOCAL"):  # As `mariadb-dump` does.
+        insert(first, 1, 2, 3)
+
+        await_monitor(second, 191, "the server commits nothing")
+        code, reason = monitor(second)
+        assert (code, reason.startswith("not serving")) == (191, True), reason
+        insert(first, 4)
+
+
+@pytest.mark.long
 def test_backup_lock_fails_a_server_only_while_its_own_clients_wait(nodes):
     first, second = nodes
     form(nodes)

@@ -30,6 +30,7 @@ _COUNTERS = {
 VARIABLES = (*_REFUSALS, "max_connections")
 STATUS = (
     *(name for names in _COUNTERS.values() for name in names),
+    "wsrep_flow_control_active",
     "wsrep_local_recv_queue",
     "wsrep_local_send_queue",
     "Threads_connected",
@@ -146,5 +147,8 @@ def explain_stall(
     why = f"the server commits nothing, with {behind} write sets to apply"
     if is_desynced:
         why = "commits wait for a backup lock"
+    # A dump's table locks block the applier, but no commit until flow control begins.
+    blocks_commits = is_committing or status.get("wsrep_flow_control_active") != "false"
     # Without the PROCESS privilege, a schema change would not be in `threads`.
-    return Outage(why, is_local=any(each.user == _APPLIER for each in threads))
+    sees_all = any(each.user == _APPLIER for each in threads)
+    return Outage(why, is_local=blocks_commits and sees_all)

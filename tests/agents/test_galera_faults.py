@@ -211,6 +211,25 @@ def test_long_schema_change_and_large_transaction_fail_no_server(nodes):
 
 
 @pytest.mark.long
+def test_schema_change_after_a_long_comment_fails_no_server(nodes):
+    """`SHOW PROCESSLIST` has only the first 100 characters of a statement."""
+    first, second = nodes
+    form(nodes)
+    sql(first, "CREATE TABLE shop.u (i INT PRIMARY KEY)")
+    sql(first, "INSERT INTO shop.u SELECT seq FROM shop.seq_1_to_9999")
+    check = "CHECK (SHA2(REPEAT(i, 2000000), 512) IS NOT NULL)"
+    change = f"/* {'migration ' * 10}*/ ALTER TABLE shop.u ADD {check}"
+    running = "SELECT id, 0 FROM information_schema.processlist WHERE info LIKE '/*%'"
+    waiting = "not serving: commits wait for a schema change"
+
+    with clients(first, f"EXECUTE IMMEDIATE '{change}'"):
+        wait("the schema change", lambda: sql(second, running))
+        with clients(first, WRITES):
+            await_monitor(first, 191, "commits")
+            assert monitor(first) == (191, waiting)
+
+
+@pytest.mark.long
 def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(nodes):
     nodes = [with_delayed_syncs(each) for each in nodes]
     form(nodes)

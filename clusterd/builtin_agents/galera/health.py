@@ -47,6 +47,13 @@ _COMMIT_STATES = (
 _SCHEMA_CHANGES = frozenset(
     ("ALTER", "ANALYZE", "CREATE", "DROP", "OPTIMIZE", "RENAME", "REPAIR", "TRUNCATE")
 )
+_SCHEMA_CHANGE_STATES = (
+    "altering table",
+    "committing alter table to storage engine",
+    "copy to tmp table",
+    "enabling keys",
+)
+"""A comment can fill the 100 characters that `SHOW PROCESSLIST` has of a statement."""
 
 
 class Thread:
@@ -67,6 +74,8 @@ class Thread:
     @property
     def is_changing_schema(self) -> bool:
         """Whether it runs a schema change, during which Galera commits nothing."""
+        if self.state in _SCHEMA_CHANGE_STATES:
+            return True
         words = self.statement.upper().split()
         is_blocked = self.state.startswith("waiting")
         return not is_blocked and not _SCHEMA_CHANGES.isdisjoint(words)

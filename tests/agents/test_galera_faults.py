@@ -89,6 +89,19 @@ def test_read_only_in_the_option_file_causes_no_restart(nodes):
 
 
 @pytest.mark.long
+def test_read_only_server_that_has_not_failed_may_shut_down_slowly(nodes):
+    first, second = nodes[0], with_delayed_syncs(nodes[1])
+    with options(second, "read_only=ON"):
+        form((first, second))
+        await_monitor(second, 191, "not serving")
+        (home(second) / "slow").touch()
+
+        stopped = second.run("stop", timeout=120)
+
+    assert (stopped.code, "killing" in stopped.stderr) == (0, False)
+
+
+@pytest.mark.long
 def test_full_disk_is_a_warning_then_a_failure_and_delays_the_rejoin(site):
     board, (first, second) = site
     disk = home(second) / "disk"

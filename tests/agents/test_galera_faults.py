@@ -134,6 +134,19 @@ def test_idle_clients_that_use_up_the_connections_fail_the_server(nodes):
 
 
 @pytest.mark.long
+def test_busy_server_that_has_no_connection_for_the_monitor_does_not_fail(nodes):
+    first, second = nodes
+    form(nodes)
+    sql(first, "SET GLOBAL max_connections=10")
+    writes = WRITES.replace("END LOOP", "DO SLEEP(0.5); END LOOP")
+
+    with clients(first, *[writes] * 11):  # They also take the administrator's.
+        wait("all clients to commit", lambda: len(rows(second)) == 11)
+
+        assert [monitor(first)[0] for _ in range(3)] == [191] * 3
+
+
+@pytest.mark.long
 def test_only_the_member_that_causes_endless_flow_control_fails(nodes):
     first, second = nodes
     form(nodes)

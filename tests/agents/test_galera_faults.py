@@ -124,13 +124,14 @@ def test_full_disk_is_a_warning_then_a_failure_and_delays_the_rejoin(site):
 
 
 @pytest.mark.long
-def test_idle_clients_that_use_up_the_connections_fail_the_server(nodes):
+def test_idle_clients_that_use_up_the_connections_cause_no_restart(nodes):
     form(nodes)
     sql(nodes[0], "CREATE USER shop@localhost")
     sql(nodes[0], "SET GLOBAL max_connections=10")
 
     with clients(nodes[0], *["DO SLEEP(600)"] * 12, user="shop"):
-        await_monitor(nodes[0], 9, "used up max_connections")
+        await_monitor(nodes[0], 191, "not serving: clients have used up")
+        assert [monitor(nodes[0])[0] for _ in range(3)] == [191] * 3
 
 
 @pytest.mark.long

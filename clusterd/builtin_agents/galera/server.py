@@ -87,7 +87,7 @@ class GaleraServer:
             is_donor=self.is_receiving_sst(),
         )
         if outage is None and "reads" in stalled and health.is_full(status):
-            return health.Outage(health.NO_CONNECTION, is_local=True)
+            return health.Outage(health.NO_CONNECTION, is_local=False)
         return outage
 
     def warnings(self, status: dict[str, str], *, max_flow_control: int) -> list[str]:

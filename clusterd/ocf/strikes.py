@@ -23,9 +23,9 @@ class Strikes:
         self._is_check = call.action == "monitor"
 
     @property
-    def has_any(self) -> bool:
-        """Whether the last check of some level has failed."""
-        return bool(self._counts())
+    def count(self) -> int:
+        """The highest number of consecutive failed checks at any level."""
+        return max(self._counts().values(), default=0)
 
     def clear(self) -> None:
         """Reset the count after a passed check, a start or a stop."""

@@ -147,6 +147,7 @@ def test_every_api_method_is_refused_on_the_api_port(nodes, tmp_path):
 def test_its_own_socket_refuses_or_answers_from_its_own_part(nodes):
     _, remote = nodes
     arguments = {"nodes": ["n1"], "resource": "workers", "name": "a", "value": "b"}
+    arguments["resources"] = ["worker", "database"]
     served = {name for name, each in METHODS.items() if each.remote is not Remote.NONE}
     outcomes = {}
 

@@ -179,9 +179,10 @@ class LocalDaemon:
         """Install a shell script as the agent `test:NAME`."""
         file = self.agents / "test" / name
         file.parent.mkdir(exist_ok=True)
-        file.write_text(f"#!/bin/sh\n{text}\n")
-        file.chmod(mode)
-        return file
+        partial = self.directory / "agent.partial"  # A monitor may run at any moment.
+        partial.write_text(f"#!/bin/sh\n{text}\n")
+        partial.chmod(mode)
+        return partial.replace(file)
 
     def wait(self, what: str, condition: Callable[[], bool]) -> None:
         """Poll `is_so`; on timeout, show the logs of all daemons of the cluster."""

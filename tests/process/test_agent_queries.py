@@ -137,6 +137,7 @@ constraints:
 
 def test_frozen_node_gets_a_note_while_the_other_reports(nodes):
     voter, remote = nodes
+    voter.wait("the remote's report", lambda: bool(rows(voter)["r1"]["columns"]))
     with remote.frozen():
         voter.wait("the other's report", lambda: bool(rows(voter)["n1"]["columns"]))
         frozen = rows(voter)["r1"]

@@ -126,6 +126,9 @@ class Dialer:
 
     def send(self, item: Outgoing, weight: int) -> None:
         """Queue an item without blocking; a full queue drops items."""
+        if isinstance(item, Renew) and not self.connected:
+            # A peer that has just booted would take an old one for this node's state.
+            self._counters.dropped += self._queue.drop(lambda e: isinstance(e, Renew))
         self._counters.dropped += self._queue.put(item, weight)
         self._sent_at = self._loop.time()
         if isinstance(item, Renew):

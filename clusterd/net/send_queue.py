@@ -7,6 +7,7 @@ resends.
 
 import asyncio
 from collections import deque
+from collections.abc import Callable
 from enum import Enum
 from typing import Generic, TypeVar
 
@@ -65,6 +66,13 @@ class SendQueue(Generic[T]):
         lost = len(self._waiting)
         self._waiting.clear()
         self._weight = 0
+        return lost
+
+    def drop(self, is_obsolete: Callable[[T], bool]) -> int:
+        """Drop the items that pass the test; return how many there were."""
+        kept = deque(each for each in self._waiting if not is_obsolete(each[0]))
+        lost = len(self._waiting) - len(kept)
+        self._waiting, self._weight = kept, sum(weight for _, weight in kept)
         return lost
 
     def _is_full(self, weight: int) -> bool:

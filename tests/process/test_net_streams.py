@@ -69,6 +69,22 @@ def test_heartbeats_and_raft_messages_arrive_with_the_authenticated_sender() -> 
     run(scenario)
 
 
+def test_new_stream_carries_only_the_newest_of_the_renewals_that_waited() -> None:
+    """An older one would hide an override from a node of a pair that has booted."""
+
+    async def scenario() -> None:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with running(one, two):
+            one.network.set_peers({N2: two.address})
+            for sequence in (1, 2, 3):
+                one.network.send_link(N2, renew(N1, sequence))
+            await two.until(lambda: (N1, renew(N1, 3)) in two.links)
+
+        assert two.links == [(N1, renew(N1, 3))]
+
+    run(scenario)
+
+
 def test_raft_messages_arrive_in_order() -> None:
 
     async def scenario() -> None:

@@ -68,9 +68,9 @@ class Site:
             extra=self.cluster.surroundings(node),
         )
 
-    def run(self, node, action):
+    def run(self, node, action, timeout=TIMEOUT):
         interval = 3 if action == "monitor" else 0
-        return self.resource(node).run(action, interval=interval, timeout=TIMEOUT)
+        return self.resource(node).run(action, interval=interval, timeout=timeout)
 
     def must(self, action, *nodes):
         for node in nodes:
@@ -123,6 +123,19 @@ class Site:
     def holders(self, key):
         return {each for each in self.running if self.cli(each, "get", key) == "1"}
 
+    def configure(self, text):
+        for node in NODES:
+            with (self.directory / f"{node}.conf").open("a") as file:
+                file.write(text)
+
+    def bootstrap(self):
+        self.must("start", *NODES)
+        self.monitor_all()
+        assert self.cluster.to_promote() == {"n1"}
+        self.must("promote", "n1")
+        self.settle("n1")
+        self.write("n1", "first")
+
     def kept(self, node):
         return sorted(self.data(node).glob("clusterd-kept-*"))
 
@@ -147,12 +160,7 @@ def new_site():
 @pytest.fixture
 def site(new_site):
     """Three servers with the key `first`; n1 is the primary."""
-    new_site.must("start", *NODES)
-    new_site.monitor_all()
-    assert new_site.cluster.to_promote() == {"n1"}
-    new_site.must("promote", "n1")
-    new_site.settle("n1")
-    new_site.write("n1", "first")
+    new_site.bootstrap()
     return new_site
 
 
@@ -240,7 +248,6 @@ def test_disconnected_replica_leaves_the_record(site):
     site.wait("the record", has_left)
 
 
-@pytest.mark.long
 def test_primary_that_refuses_writes_fails_only_if_a_failover_helps(site):
     site.cli("n1", "config", "set", "maxmemory", "1")
     assert site.reason("n1", 191).startswith("not serving: Redis refuses writes: OOM")
@@ -275,16 +282,148 @@ def test_server_that_was_promoted_by_hand_fails_at_once(site):
     site.settle("n1")
 
 
-@pytest.mark.long
-def test_flush_by_a_client_does_not_prevent_a_failover(site):
+def test_failover_right_after_a_flush_needs_no_operator(site):
+    backup = site.directory / "backup"
+    subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
     site.cli("n1", "flushall")
-    site.settle("n1")
-    site.write("n1", "second")
+    site.wait("the flush", lambda: not site.holders("first"))
+    site.cli("n3", "replicaof", "127.0.0.1", "0")
+    site.cli("n1", "set", "second", "1")
+    site.wait("the copy", lambda: "n2" in site.holders("second"))
     site.crash("n1")
+    shutil.rmtree(site.data("n1"))
+    backup.rename(site.data("n1"))  # Only this old data has a position.
+    site.must("start", "n1")
     site.monitor_all()
 
-    assert site.cluster.to_promote() == {"n2", "n3"}
+    assert site.cluster.to_promote() == set(NODES)
+    assert not site.cluster.replication().get("outdated")
+    for node in ("n1", "n3"):
+        assert site.run(node, "promote").reason == "n2 has newer data"
     site.must("promote", "n2")
+    site.settle("n2")
+    assert (site.holders("first"), site.holders("second")) == (set(), set(NODES))
+    assert not site.kept("n3")
+
+
+def test_without_persistence_no_old_snapshot_is_promoted(new_site):
+    site = new_site
+    site.configure('appendonly no\nsave ""\n')
+    site.bootstrap()
+    site.cli("n2", "save")
+    site.write("n1", "second")
+    site.crash(*NODES)
+    site.must("start", *NODES)
+    site.monitor_all()
+
+    assert site.cluster.to_promote() == {"n2"}
+    assert site.cluster.replication().get("outdated") == "n2"
+    assert "has loaded an old snapshot" in site.run("n2", "promote").reason
+    assert "does not have the cluster's data" in site.run("n1", "promote").reason
+
+    # The primary starts empty only once every member is known to be empty.
+    site.must("stop", "n2")
+    assert "does not have the cluster's data" in site.run("n1", "promote").reason
+    site.empty("n2")
+    site.must("start", "n2")
+    site.monitor_all()
+    assert "n1" in site.cluster.to_promote()
+    site.must("promote", "n1")
+    site.settle("n1")
+    site.write("n1", "third")
+
+
+@pytest.mark.long
+def test_without_persistence_a_promotion_outlasts_a_frozen_replica(new_site):
+    site = new_site
+    site.configure('appendonly no\nsave ""\n')
+    site.bootstrap()
+    site.crash("n1")
+    os.kill(site.resource("n3").pid(), signal.SIGSTOP)
+    try:
+        promoted = site.run("n2", "promote", timeout=40)
+    finally:
+        site.crash("n3")
+
+    assert (promoted.code, "although n3 may have newer" in promoted.stderr) == (0, True)
+    assert site.holders("first") == {"n2"}
+
+
+def test_promotion_waits_for_a_replica_that_it_cannot_compare(site):
+    site.cli("n3", "config", "set", "requirepass", "other")
+    assert site.reason("n2", 190).startswith("cannot fail over: cannot query n3: WRONG")
+    site.crash("n1")
+
+    refused = site.run("n2", "promote", timeout=20)
+
+    assert refused.reason.startswith("n3 may have newer data, but cannot be compared")
+    assert "the promotion waits" in refused.stderr
+    site.cluster.set_available("n1", "n2")
+    site.must("promote", "n2")
+
+
+@pytest.mark.long
+def test_promotion_waits_for_a_server_that_loads_its_data(site):
+    site.cli("n1", "eval", "for i = 1, 5000 do redis.call('set', i, i) end", "0")
+    site.write("n1", "second")
+    site.crash("n1")
+    log = site.directory / "n1-data.log"
+    logged = len(log.read_text())
+    site.configure("key-load-delay 100000\n")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.run, "n1", "start")
+        try:
+            site.wait(
+                "the loading", lambda: "Reading RDB base" in log.read_text()[logged:]
+            )
+            refused = site.run("n2", "promote", timeout=20)
+        finally:
+            site.crash("n1")
+
+    assert refused.reason.startswith("n1 may have newer data, but cannot be compared")
+    site.must("promote", "n2")
+
+
+def test_replica_that_cannot_save_is_promoted_last_or_not_at_all(site):
+    def scores():
+        site.run("n2", "monitor")
+        return site.cluster.told("promotion-score")
+
+    site.cli("n2", "config", "set", "stop-writes-on-bgsave-error", "no")
+    site.data("n2").chmod(0o500)
+    site.cli("n2", "bgsave")
+    site.wait("a lower score", lambda: scores()["n2"] < scores()["n3"])
+
+    site.cli("n2", "config", "set", "stop-writes-on-bgsave-error", "yes")
+    assert scores().keys() == {"n1", "n3"}
+
+    site.data("n2").chmod(0o700)
+    site.cli("n2", "save")
+    assert scores()["n2"] == scores()["n3"]
+
+
+def test_source_is_preferred_to_a_position_but_not_to_newer_data(site):
+    site.must("stop", "n3")
+    site.monitor_all()
+    site.must("stop", "n1", "n2")
+    (site.directory / "memory/.record").unlink()  # As when the clone is deleted.
+    site.must("start", *NODES)
+    site.parameters["source"] = "n3"
+    assert "n1 has newer data than n3" in site.run("n3", "promote").reason
+
+    site.cli("n3", "config", "set", "replica-read-only", "no")
+    site.cli("n3", "flushall")
+    site.cli("n3", "set", "imported", "1")
+    site.parameters["source"] = ""
+    assert "set the parameter `source`" in site.run("n1", "promote").reason
+
+    site.parameters["source"] = "n3"
+    site.monitor_all()
+    assert site.cluster.to_promote() == {"n3"}
+    site.must("promote", "n3")
+    site.settle("n3")
+    assert site.holders("imported") == set(NODES)
+    assert [len(site.kept(each)) for each in NODES] == [1, 1, 0]
 
 
 def test_first_promotion_waits_for_a_choice_among_servers_with_data(new_site):
@@ -334,7 +473,6 @@ def restart_from_snapshot(site):
     return site.run("n1", "start")
 
 
-@pytest.mark.long
 def test_first_start_refuses_to_ignore_a_snapshot(site):
     (site.directory / "memory/.record").unlink()
     snapshot = site.data("n1") / "dump.rdb"
@@ -361,7 +499,6 @@ def test_later_start_keeps_an_ignored_snapshot(site):
     assert site.kept("n1") == [kept]
 
 
-@pytest.mark.long
 def test_data_from_before_the_last_promotion_is_recorded_as_outdated(site):
     backup = site.directory / "backup"
     subprocess.run(["cp", "-a", site.data("n2"), backup], check=True)
@@ -388,7 +525,8 @@ def test_replica_that_has_lost_only_the_position_is_promoted_by_override(site):
     assert site.run("n2", "monitor").code == 0
     assert not site.cluster.replication().get("outdated")
 
-    site.crash("n1")
+    site.crash(*NODES)
+    site.must("start", "n2", "n3")
     site.monitor_all()
     assert site.cluster.to_promote() == {"n2", "n3"}
     assert set(site.cluster.replication()["outdated"].split()) == {"n2", "n3"}
@@ -405,7 +543,8 @@ def test_replica_that_has_lost_only_the_position_is_promoted_by_override(site):
     site.settle("n2")
     site.cli("n2", "-n", "15", "flushdb")
     site.write("n2", "third")
-    site.crash("n2")
+    site.crash("n2", "n1")
+    site.must("start", "n1")
     site.cluster.set_available("n1", "n3", forced="n1")
     site.must("promote", "n1")
     site.settle("n1")

@@ -18,6 +18,10 @@ class NoResponse(Failed):
     """The server cannot be reached, or does not answer in time."""
 
 
+class NotListening(NoResponse):
+    """The host refuses the connection, so no server runs there."""
+
+
 class ErrorReply(Failed):
     """The server has refused a command; `kind` is the error's first word."""
 
@@ -35,6 +39,8 @@ class Client:
         """Log in with the first password that works; each reply may take `seconds`."""
         try:
             connection = connect(host, port, time.monotonic() + seconds)
+        except ConnectionRefusedError as error:
+            raise NotListening(error.strerror or str(error)) from error
         except OSError as error:
             raise NoResponse(error.strerror or str(error)) from error
         self._socket = socket.socket(fileno=connection.detach())
@@ -89,7 +95,9 @@ class Client:
         if server.is_loading:
             return server
         self.select()
-        return server._replace(position=Position.parse("".join(self.call("GET", KEY))))
+        position = Position.parse("".join(self.call("GET", KEY)))
+        is_persistent = server.info["aof_enabled"] == "1" or bool(self.setting("save"))
+        return Server(server.info, position, is_persistent)
 
     def select(self) -> None:
         """Select the database that has the position."""

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from clusterd.builtin_agents.redis.client import Client, NoResponse
+from clusterd.builtin_agents.redis.client import Client, NotListening
 from clusterd.builtin_agents.redis.positions import Server
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
@@ -21,7 +21,7 @@ NOWHERE = ("127.0.0.1", 0)
 """The source of a replica that follows nobody. It accepts no writes, and Redis lets no
 other server copy it."""
 LOCAL_SECONDS, PEER_SECONDS = 8.0, 2.0
-_SCORE = 1
+FULL_SCORE, LOW_SCORE = 2, 1
 
 
 class Instance:
@@ -46,26 +46,26 @@ class Instance:
         passwords = [*dict.fromkeys(filter(None, (previous, self.password)))]
         try:  # Loopback first, so that a failure of DNS restarts nothing.
             return Client("127.0.0.1", port, passwords, seconds)
-        except NoResponse as error:
-            if not isinstance(error.__cause__, ConnectionRefusedError):
-                raise
-        return Client(address, port, passwords, seconds)
+        except NotListening:
+            return Client(address, port, passwords, seconds)
 
     def connect_to(self, node: str, seconds: float = PEER_SECONDS) -> Client:
         """Connect to another member."""
         return Client(*self.endpoint(node), [self.password], seconds)
 
-    def servers(self, nodes: Iterable[str]) -> tuple[dict[str, Server], dict[str, str]]:
+    def servers(
+        self, nodes: Iterable[str]
+    ) -> tuple[dict[str, Server], dict[str, Failed]]:
         """Query other members at once; return their states and the others' errors."""
         found: dict[str, Server] = {}
-        errors: dict[str, str] = {}
+        errors: dict[str, Failed] = {}
 
         def query(node: str) -> None:
             try:
                 with self.connect_to(node) as client:
                     found[node] = client.server()
             except Failed as error:
-                errors[node] = str(error)
+                errors[node] = error
 
         with ThreadPoolExecutor() as pool:
             list(pool.map(query, nodes))
@@ -80,6 +80,7 @@ class Instance:
             'pidfile ""',
             f"port {self.endpoint(self.node)[1]}",
             "replicaof {} {}".format(*NOWHERE),
+            "rdb-del-sync-files yes",  # It has an effect only without persistence.
             f"replica-announce-ip {_quoted(self.node)}",
             f"requirepass {_quoted(self.password)}",
             f"masterauth {_quoted(self.password)}",
@@ -107,14 +108,14 @@ class Instance:
         self.remember(name, since)
         return since is not None and time.monotonic() - since >= seconds
 
-    def set_score(self, *, is_eligible: bool) -> None:
-        """Offer this instance for a promotion, or withdraw it. Raises Failed."""
-        if self.recall("score") != is_eligible or self.call.is_probe:
-            if is_eligible:
-                set_promotion_score(_SCORE)
+    def set_score(self, score: int) -> None:
+        """Offer this instance for a promotion, or withdraw it with 0. Raises Failed."""
+        if self.recall("score") != score or self.call.is_probe:
+            if score:
+                set_promotion_score(score)
             else:
                 clear_promotion_score()
-            self.remember("score", is_eligible)
+            self.remember("score", score)
 
     def _memory(self) -> dict[str, Any]:
         return dict(json.loads(read_text(self.call.file("memory")) or "{}"))

@@ -2,7 +2,8 @@
 
 A server that loads its append-only file forgets its replication ID and offset, and an
 empty one looks like any other. So the primary keeps a position in a key. That key is
-replicated, saved, restored and lost together with the data.
+replicated, saved, restored and lost together with the data. If a flush or an eviction
+removes it, a server that keeps running is still recognized by its replication ID.
 """
 
 from collections.abc import Mapping
@@ -42,16 +43,18 @@ class Term(NamedTuple):
 
     number: int = 0
     base: Position = NONE
+    stream: str = ""
+    """The primary's replication ID; empty until its first monitor."""
 
     @classmethod
     def parse(cls, text: str) -> "Term":
         """Read the `data` of the replication record, which is empty at first."""
-        number, _, base = text.partition(" ")
-        return cls(int(number or 0), Position.parse(base))
+        number, *words = text.split() or ["0"]
+        return cls(int(number), Position.parse(" ".join(words[:3])), "".join(words[3:]))
 
     def __str__(self) -> str:
         """Format the `data` of the replication record."""
-        return f"{self.number} {self.base}"
+        return f"{self.number} {self.base} {self.stream}".rstrip()
 
 
 class Server(NamedTuple):
@@ -60,6 +63,8 @@ class Server(NamedTuple):
     info: Mapping[str, str]
     """The fields of the command INFO."""
     position: Position
+    is_persistent: bool = True
+    """Whether it saves snapshots or has an append-only file."""
 
     @property
     def is_primary(self) -> bool:
@@ -75,6 +80,12 @@ class Server(NamedTuple):
     def is_linked(self) -> bool:
         """Whether it is a replica that receives the writes of its source."""
         return self.info.get("master_link_status") == "up"
+
+    @property
+    def can_save(self) -> bool:
+        """Whether its last attempts to write its files have succeeded."""
+        results = ("rdb_last_bgsave_status", "aof_last_write_status")
+        return all(self.info[each] != "err" for each in results)
 
     @property
     def source(self) -> tuple[str, int]:
@@ -106,6 +117,17 @@ class Server(NamedTuple):
             if each["state"] == "online" and int(each["offset"])
         }
 
+    def is_in_stream(self, term: Term) -> bool:
+        """Tell whether it has the writes of the term's primary up to its offset."""
+        # A full copy that fails leaves the ID and no data, but it frees the backlog.
+        has_backlog = self.info["repl_backlog_active"] == "1"
+        is_intact = has_backlog and not self.is_loading
+        return is_intact and self.info["master_replid"] == term.stream
+
+    def has_cluster_data(self, term: Term) -> bool:
+        """Tell whether its data, however old, is known to be the cluster's."""
+        return self.position != NONE or self.is_in_stream(term)
+
     def is_ahead_of(self, other: "Server") -> bool:
         """Tell whether it is known to have a write that `other` lacks."""
         if self.position != other.position:
@@ -116,8 +138,8 @@ class Server(NamedTuple):
     def is_contained_in(self, primary: "Server", term: Term) -> bool:
         """Tell whether the primary of `term` is known to have all of its writes."""
         own, base = self.position, term.base
-        if own == NONE:
-            return not self.keys
+        if own == NONE and not self.keys:
+            return True
         if own.term == term.number:
             return own <= primary.position
         if own.term == base.term and (own < base or (own == base and own.is_final)):
@@ -132,6 +154,21 @@ def parse_fields(text: str) -> dict[str, str]:
     return dict(each.partition("=")[::2] for each in text.split(","))
 
 
+def newer_servers(own: Server, peers: Mapping[str, Server], term: Term) -> list[str]:
+    """Return the peers that must be promoted in preference to `own`."""
+    if not any(
+        e.position == NONE and e.is_in_stream(term) for e in (own, *peers.values())
+    ):
+        return sorted(node for node, each in peers.items() if each.is_ahead_of(own))
+    # Only offsets are comparable. A server outside the stream may be of any age.
+    end = own.offset + _PING_BYTES if own.is_in_stream(term) else -1
+    return sorted(
+        node
+        for node, each in peers.items()
+        if each.is_in_stream(term) and each.offset > end
+    )
+
+
 def first_primary(servers: Mapping[str, Server], source: str) -> tuple[str, str]:
     """Choose among all members while there is no record, or say why that is unsafe."""
     best = next(iter(servers))
@@ -139,10 +176,18 @@ def first_primary(servers: Mapping[str, Server], source: str) -> tuple[str, str]
         if server.is_ahead_of(servers[best]):
             best = node
     filled = [node for node, server in servers.items() if server.keys]
-    if servers[best].position != NONE or not filled:
+    if source in filled:
+        chosen = servers[source]
+        if chosen.position != NONE and servers[best].is_ahead_of(chosen):
+            return "", (
+                f"{best} has newer data than {source}; change the parameter `source`,"
+                f" or move the data of {best} away"
+            )
+        return source, ""
+    if all(servers[node].position != NONE for node in filled):
         return best, ""
-    if source in filled or len(filled) == 1:
-        return source if source in filled else filled[0], ""
+    if len(filled) == 1:
+        return filled[0], ""
     return "", (
         f"{', '.join(filled)} have data; set the parameter `source` to the one whose"
         " data the others shall copy"

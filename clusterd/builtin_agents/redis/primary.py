@@ -6,9 +6,23 @@ from dataclasses import replace
 
 from clusterd.builtin_agents.redis.client import KEY, Client
 from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
-from clusterd.builtin_agents.redis.positions import NONE, Position, Server, Term
-from clusterd.builtin_agents.redis.replica import elect_first_primary, report_outdated
+from clusterd.builtin_agents.redis.positions import (
+    NONE,
+    Position,
+    Server,
+    Term,
+    newer_servers,
+)
+from clusterd.builtin_agents.redis.replica import (
+    LEFTOVER,
+    elect_first_primary,
+    is_all_data_gone,
+    is_leftover,
+    query_candidates,
+    report_outdated,
+)
 from clusterd.ocf.faults import Failed
+from clusterd.ocf.journal import log_warning
 from clusterd.ocf.replication import Record, read_record, store_record
 
 LAG_SECONDS = 20.0
@@ -24,18 +38,23 @@ def promote(instance: Instance, client: Client, source: str) -> None:
         return
     client.call("REPLICAOF", *NOWHERE)
     if record.revision:
-        own, peers = _compare(instance, client, record)
+        record, own, peers = _compare(instance, client)
     else:
         node, why = elect_first_primary(instance, own, source)
         if node != instance.node:
             raise Failed(why or f"{node} has the data to start with")
-        peers = {}
+        peers, _ = instance.servers(instance.peers)
     known = (own.position.term, *(each.position.term for each in peers.values()))
-    term = Term(max(Term.parse(record.data).number, *known) + 1, own.position)
+    number = max(Term.parse(record.data).number, *known) + 1
+    # Otherwise no earlier position says anything about this server's data.
+    is_continued = record.revision and own.position != NONE
+    term = Term(number, own.position if is_continued else Position(number))
     equal = frozenset(
         node
         for node, each in peers.items()
-        if each.position == own.position and not each.is_ahead_of(own)
+        if record.revision
+        and each.position == own.position
+        and not each.is_ahead_of(own)
     )
     record = _with_replicas(replace(record, primary=instance.node), equal, frozenset())
     record = replace(record, data=str(term))
@@ -76,34 +95,59 @@ def _write_first_position(instance: Instance, client: Client) -> None:
 
 
 def _compare(
-    instance: Instance, client: Client, record: Record
-) -> tuple[Server, dict[str, Server]]:
-    """Return this server and its peers. Raises Failed if it is known to lack writes."""
-    term, is_forced = Term.parse(record.data), instance.node in record.forced
+    instance: Instance, client: Client
+) -> tuple[Record, Server, dict[str, Server]]:
+    """Return the record, this server and its peers; fail if a peer may be newer."""
     deadline = time.monotonic() + instance.call.remaining() / 2
+    logged: set[str] = set()
     while True:
-        own = client.server()
-        peers, _ = instance.servers(record.available.intersection(instance.peers))
-        recorded = peers.keys() & {record.primary, *record.synchronous}
-        loading = sorted(each for each in recorded if peers[each].is_loading)
-        if is_forced or not loading or time.monotonic() > deadline:
+        record, own = read_record(), client.server()
+        _require_data(instance, own, record)
+        peers, unknown = query_candidates(instance, record)
+        if instance.node in record.forced:
+            return record, own, peers
+        if not unknown:
             break
+        node, why = min(unknown.items())
+        problem = f"{node} may have newer data, but cannot be compared: {why}"
+        if time.monotonic() > deadline:
+            if own.is_persistent:
+                raise Failed(f"{problem}; to do without it: clusterctl standby {node}")
+            # The restart after a failed promotion would lose this server's data.
+            log_warning(f"promoting this server although {problem}")
+            break
+        if node not in logged:
+            log_warning(f"the promotion waits: {problem}")
+            logged.add(node)
         time.sleep(0.25)
-    if own.position == NONE and not (is_forced and own.keys):
-        raise Failed("this server does not have the cluster's data")
-    if is_forced:
-        return own, peers
-    if own.position < term.base:
-        report_outdated(instance, record)
-        raise Failed(
-            "this server's data is older than at the last promotion; to use it anyway:"
-            f" clusterctl move CLONE {instance.node} --override outdated"
-        )
-    for node in loading:
-        raise Failed(f"{node} is still loading its data, which may be newer")
-    for node in sorted(each for each in recorded if peers[each].is_ahead_of(own)):
+    recorded = {
+        k: v for k, v in peers.items() if k in (record.primary, *record.synchronous)
+    }
+    for node in newer_servers(own, recorded, Term.parse(record.data)):
         raise Failed(f"{node} has newer data")
-    return own, peers
+    return record, own, peers
+
+
+def _require_data(instance: Instance, own: Server, record: Record) -> None:
+    """Raise Failed if this server's data rules out a promotion, whatever the peers'."""
+    term, is_forced = Term.parse(record.data), instance.node in record.forced
+    if not own.has_cluster_data(term) and not (is_forced and own.keys):
+        if not is_all_data_gone(instance, own):
+            raise Failed("this server does not have the cluster's data")
+        log_warning("no server has persistence or data, so the primary starts empty")
+    if is_forced or own.position == NONE:
+        return
+    if is_leftover(instance, own):
+        problem = LEFTOVER
+    elif own.position < term.base:
+        problem = "this server's data is older than at the last promotion"
+    else:
+        return
+    report_outdated(instance, record)
+    raise Failed(
+        f"{problem}; to use it anyway:"
+        f" clusterctl move CLONE {instance.node} --override outdated"
+    )
 
 
 def demote(instance: Instance, client: Client) -> None:
@@ -165,6 +209,8 @@ def record_replicas(instance: Instance, own: Server) -> None:
         if offset >= offsets[0][1] and (node in connected or node in record.available)
     )
     new = _with_replicas(record, current, current.intersection(connected))
+    term = Term.parse(record.data)._replace(stream=own.info["master_replid"])
+    new = replace(new, data=str(term))
     if new != record:
         store_record(new)
 

@@ -3,18 +3,30 @@
 import re
 import time
 from contextlib import suppress
+from dataclasses import replace
 
-from clusterd.builtin_agents.redis.client import Client, NoResponse
-from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
+from clusterd.builtin_agents.redis.client import (
+    Client,
+    ErrorReply,
+    NoResponse,
+    NotListening,
+)
+from clusterd.builtin_agents.redis.instance import (
+    FULL_SCORE,
+    LOW_SCORE,
+    NOWHERE,
+    Instance,
+)
 from clusterd.builtin_agents.redis.positions import NONE, Server, Term, first_primary
 from clusterd.ocf.command import run_command
-from clusterd.ocf.faults import IN_PROGRESS, Failed
+from clusterd.ocf.faults import IN_PROGRESS, NO_FAILOVER, Failed
 from clusterd.ocf.journal import log_warning
 from clusterd.ocf.launch import owner
 from clusterd.ocf.replication import Record, mark_outdated
 from clusterd.ocf.safe_files import open_file
 
 KEPT_PREFIX = "clusterd-kept-"
+LEFTOVER = "this server has no persistence, and has loaded an old snapshot"
 _LINK_FILES = """
 rm -rf "$0.new" && mkdir "$0.new" || exit
 for each; do [ ! -e "$each" ] || cp -al "$each" "$0.new" || exit; done
@@ -63,41 +75,115 @@ def _has_keys(snapshot: str) -> bool:
     return is_large or bool(_FIRST_DATABASE.search(head[:-_CHECKSUM_BYTES]))
 
 
+def note_leftover(instance: Instance, own: Server) -> None:
+    """Remember it if a new server without persistence has loaded a snapshot."""
+    if not own.is_persistent and own.position != NONE:
+        instance.remember("leftover", str(own.position))
+
+
+def is_leftover(instance: Instance, own: Server) -> bool:
+    """Tell whether a server without persistence still has an old snapshot's data."""
+    return bool(instance.recall("leftover") == str(own.position))
+
+
 def elect_first_primary(
     instance: Instance, own: Server, source: str
 ) -> tuple[str, str]:
     """Return the first primary, or why there is none yet. It needs every member."""
     servers, errors = instance.servers(instance.peers)
     servers[instance.node] = own
-    errors |= {k: "it is loading its data" for k, v in servers.items() if v.is_loading}
-    for node, error in sorted(errors.items()):
-        return "", f"the first promotion waits for {node}: {error}"
+    for node, why in sorted(_unknown(servers, errors).items()):
+        return "", f"the first promotion waits for {node}: {why}"
     return first_primary({node: servers[node] for node in instance.members}, source)
 
 
-def update_score(instance: Instance, own: Server, record: Record, source: str) -> str:
-    """Offer a replica for a promotion if it has the data; return what it waits for."""
+def query_candidates(
+    instance: Instance, record: Record
+) -> tuple[dict[str, Server], dict[str, str]]:
+    """Return the available peers, and why any that may be newer cannot be compared."""
+    peers, errors = instance.servers(record.available.intersection(instance.peers))
+    errors = {k: v for k, v in errors.items() if not isinstance(v, NotListening)}
+    recorded = {record.primary, *record.synchronous} - record.outdated
+    return peers, {k: v for k, v in _unknown(peers, errors).items() if k in recorded}
+
+
+def _unknown(servers: dict[str, Server], errors: dict[str, Failed]) -> dict[str, str]:
+    """Return the servers whose data is unknown, with the reason."""
+    loading = {k: "it is loading its data" for k, v in servers.items() if v.is_loading}
+    return loading | {node: str(error) for node, error in errors.items()}
+
+
+def rehearse(instance: Instance, record: Record) -> list[str]:
+    """Warn of the other replicas with which a promotion could not compare this one."""
+    if instance.node not in record.synchronous:
+        return []
+    replicas = replace(record, available=record.available & record.connected)
+    _, unknown = query_candidates(instance, replicas)
+    return [f"{NO_FAILOVER}cannot query {k}: {v}" for k, v in sorted(unknown.items())]
+
+
+def is_all_data_gone(instance: Instance, own: Server) -> bool:
+    """Tell whether every member runs as an empty replica without persistence."""
+
+    def is_blank(server: Server) -> bool:
+        has_data = server.keys or server.position != NONE or server.is_loading
+        return not (has_data or server.is_persistent or server.is_primary)
+
+    if not is_blank(own):
+        return False
+    peers, errors = instance.servers(instance.peers)
+    return not errors and all(map(is_blank, peers.values()))
+
+
+def update_score(
+    instance: Instance, client: Client, own: Server, record: Record, source: str
+) -> str:
+    """Offer a replica for a promotion if it can serve the data; return any problem."""
+    if not own.can_save and _refuses_writes(client):
+        instance.set_score(0)
+        return "Redis cannot save its data, so it is not promoted"
+    why = ""
     if not record.revision:
         node, why = elect_first_primary(instance, own, source)
-        instance.set_score(is_eligible=node == instance.node)
-        return why
-    is_eligible = own.position != NONE or _offer_for_override(instance, own, record)
-    instance.set_score(is_eligible=is_eligible)
-    return ""
+        is_eligible = node == instance.node
+    elif is_leftover(instance, own):
+        peers, _ = instance.servers({record.primary} - {instance.node})
+        has_primary = any(each.is_primary for each in peers.values())
+        is_eligible = not has_primary and report_outdated(instance, record)
+    else:
+        is_eligible = (
+            own.has_cluster_data(Term.parse(record.data))
+            or is_all_data_gone(instance, own)
+            or _offer_for_override(instance, own, record)
+        )
+    score = FULL_SCORE if own.can_save else LOW_SCORE
+    instance.set_score(score if is_eligible else 0)
+    return why if own.can_save else "Redis cannot save its data"
+
+
+def _refuses_writes(client: Client) -> bool:
+    """Tell whether the server would refuse writes because of its disk."""
+    try:
+        client.call("PING")
+    except ErrorReply as error:
+        return error.kind == "MISCONF"
+    return False
 
 
 def _offer_for_override(instance: Instance, own: Server, record: Record) -> bool:
     """Tell whether an override may promote a server that has no position.
 
-    A flush or an eviction removes the position on all servers. If the primary fails
-    before it writes the next one, no server can show that it has the cluster's data.
+    A flush or an eviction removes the position on all servers. If they all crash before
+    the primary writes the next one, none can show that it has the cluster's data.
     This first records the server as outdated, so that only an override promotes it.
     """
     if own.is_loading or not own.keys:
         return False
-    recorded = {record.primary, *record.synchronous}
+    recorded, term = {record.primary, *record.synchronous}, Term.parse(record.data)
     peers, _ = instance.servers(recorded - record.outdated - {instance.node})
-    if any(e.is_primary or e.is_loading or e.position != NONE for e in peers.values()):
+    if any(
+        e.is_primary or e.is_loading or e.has_cluster_data(term) for e in peers.values()
+    ):
         return False
     return instance.node not in recorded or report_outdated(instance, record)
 
@@ -137,14 +223,18 @@ def follow(instance: Instance, client: Client, own: Server, record: Record) -> s
         client.call("REPLICAOF", *NOWHERE)
     if node in errors and node in record.available:
         return f"cannot query the primary, {node}: {errors[node]}"
-    if own.position == NONE and instance.recall("score"):
-        return "it has data but no position, so only an override promotes it"
-    if own.position == NONE:
-        return _without_data(instance, record)
-    return ""
+    return _promotion_obstacle(instance, own, record)
 
 
-def _without_data(instance: Instance, record: Record) -> str:
+def _promotion_obstacle(instance: Instance, own: Server, record: Record) -> str:
+    """Say why a replica without a primary is not promoted; empty if it can be."""
+    if is_leftover(instance, own):
+        return f"{LEFTOVER}, so only an override promotes it"
+    if own.has_cluster_data(Term.parse(record.data)):
+        return ""
+    if instance.recall("score"):
+        why = "it has data but no position, so only an override promotes it"
+        return why if own.keys else ""
     others = sorted({record.primary, *record.synchronous} - {instance.node})
     waits = f"; waiting for {' or '.join(others)}" if others else ""
     return f"it does not have the cluster's data, so it is not promoted{waits}"

@@ -24,8 +24,11 @@ ELEMENTS_MAX = 20_000
 
 RELEASE_TAG = "clusterd-release"
 """The `tag` of the `<special>` element, OCF's place for vendor extensions."""
-REPORT_TAG = "clusterd-report"
-"""OCF does not reserve the action name `report`, so an agent also needs this tag."""
+REPORT_MARKER = "clusterd-report"
+"""The child of `<special>` that claims the action `report`, which OCF does not reserve.
+
+It is not a `tag`, because OCF allows only one `<special>` element.
+"""
 
 _PRIVATE = frozenset({"password", "passwd", "user"})
 """Treated as secret if the agent marks no parameter private. Source: Pacemaker."""
@@ -75,7 +78,7 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
         parameters=tuple(parameters),
         operations=tuple(_advice(e, agent) for e in root.iterfind(".//action")),
         release=_release(root, agent),
-        has_report=root.find(f"special[@tag='{REPORT_TAG}']") is not None
+        has_report=root.find(f"special/{REPORT_MARKER}") is not None
         and root.find(f".//action[@name='{REPORT}']") is not None,
     )
 

@@ -7,7 +7,7 @@ OCF_VERSION = "1.1"
 _GRAMMAR = """\
 <!DOCTYPE resource-agent [
   <!ELEMENT resource-agent (version, longdesc, shortdesc, parameters, actions,
-    special*)>
+    special?)>
   <!ATTLIST resource-agent name CDATA #REQUIRED version CDATA #IMPLIED>
   <!ELEMENT version (#PCDATA)>
   <!ELEMENT longdesc (#PCDATA)>
@@ -27,8 +27,9 @@ _GRAMMAR = """\
   <!ELEMENT action EMPTY>
   <!ATTLIST action name CDATA #REQUIRED timeout CDATA #IMPLIED
     interval CDATA #IMPLIED depth CDATA #IMPLIED role CDATA #IMPLIED>
-  <!ELEMENT special (#PCDATA)>
+  <!ELEMENT special (#PCDATA | clusterd-report)*>
   <!ATTLIST special tag CDATA #REQUIRED>
+  <!ELEMENT clusterd-report EMPTY>
 ]>"""
 """Inline DTD for OCF 1.1: `ocf-tester` validates the metadata, but ships only 1.0."""
 _ALWAYS = (Operation("meta-data", timeout=5), Operation("validate-all", timeout=20))
@@ -52,12 +53,7 @@ def metadata(agent: type[Agent]) -> str:
     lines += ["  </parameters>", "  <actions>"]
     lines += [_action(operation) for operation in operations(agent)]
     lines.append("  </actions>")
-    # Bypass descriptors: an agent may have a parameter or a method of this name.
-    release = next(vars(e)["release"] for e in agent.__mro__ if "release" in vars(e))
-    if isinstance(release, str) and release:
-        lines.append(f'  <special tag="clusterd-release">{quote(release)}</special>')
-    if _has_report(agent):
-        lines.append('  <special tag="clusterd-report"/>')
+    lines += _special(agent)
     lines.append("</resource-agent>")
     return "\n".join(lines) + "\n"
 
@@ -92,6 +88,16 @@ def quote(text: str) -> str:
 def seconds(span: float) -> str:
     """Format a duration in seconds, or in milliseconds if it is under a second."""
     return f"{span:g}s" if span >= 1 or span == 0 else f"{span * 1000:g}ms"
+
+
+def _special(agent: type[Agent]) -> list[str]:
+    """Return clusterd's declarations, in the one `<special>` that OCF allows."""
+    # Bypass descriptors: an agent may have a parameter or a method of this name.
+    release = next(vars(e)["release"] for e in agent.__mro__ if "release" in vars(e))
+    marker = "<clusterd-report/>" if _has_report(agent) else ""
+    if isinstance(release, str) and release:
+        return [f'  <special tag="clusterd-release">{quote(release)}{marker}</special>']
+    return [f'  <special tag="clusterd">{marker}</special>'] if marker else []
 
 
 def _has_report(agent: type[Agent]) -> bool:

@@ -1,5 +1,8 @@
 """The action `report`, from an agent's method to the columns that the daemon reads."""
 
+import pytest
+from lxml import etree
+
 from clusterd.agents.metadata import parse_metadata
 from clusterd.model.agent import AgentName
 from clusterd.ocf.agent import Agent, Operation, offers
@@ -46,3 +49,13 @@ def test_only_a_method_that_returns_columns_is_declared_as_a_report():
         "process",
     )
     assert not described(Mailer).has_report
+
+
+@pytest.mark.parametrize("release", ["", "process"])
+def test_metadata_has_the_one_special_element_that_ocf_allows(release):
+    agent = type("Agent", (Database,), {"release": release})
+    root = etree.fromstring(metadata(agent).encode())
+
+    assert len(root.findall("special")) == 1
+    root.getroottree().docinfo.internalDTD.assertValid(root)
+    assert (described(agent).has_report, described(agent).release) == (True, release)

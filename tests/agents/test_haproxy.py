@@ -257,6 +257,23 @@ def test_missing_configuration_is_a_node_local_error(balancer: Resource) -> None
     assert "/nowhere.cfg" in started.reason
 
 
+def test_validation_of_other_parameters_changes_no_state_file(
+    balancer: Resource,
+) -> None:
+    def state() -> dict[Path, bytes]:
+        files = (each for each in balancer.directory.rglob("lb.*") if each.is_file())
+        return {each: each.read_bytes() for each in files if each.suffix != ".log"}
+
+    balancer.run("start")
+    before = state()
+
+    checked = balancer.having(hard_stop_after="7s").run("validate-all", level=10)
+
+    assert checked.code == 0
+    assert {".cfg", ".checked"} <= {each.suffix for each in before}
+    assert state() == before
+
+
 def test_url_is_checked_at_any_level(balancer: Resource) -> None:
     balancer.run("start")
 

@@ -20,7 +20,7 @@ from clusterd.state.agent_reports import (
 )
 from clusterd.state.documents import InstanceDocument
 from clusterd.views.instances import Instance, instances_of
-from clusterd.wire.peer_calls import AGENT_REPORTS, AGENT_TIMEOUT, Failure
+from clusterd.wire.peer_calls import AGENT_REPORTS, AGENT_TIMEOUT, Cause, Failure
 
 _REMOTES_MAX = 32
 _METADATA_SHARE, _REPORT_SHARE = 0.2, 0.6
@@ -93,7 +93,9 @@ async def _collect(
             if node not in queries or name not in queries[node].resources:
                 reports[node, name] = AgentReport(resource=name, note="not asked")
             elif isinstance(result, Failure):
-                note = f"no report from {node}: {result.text}"
+                is_silent = result.cause is Cause.UNREACHABLE
+                cause = "it does not respond" if is_silent else result.text
+                note = f"no report from {node}: {cause}"
                 reports[node, name] = AgentReport(resource=name, note=note)
         if not isinstance(result, Failure):
             reports |= {(node, e.resource): e for e in result if e.resource in names}

@@ -96,7 +96,8 @@ def show(session: Session, name: str) -> None:
         return
     _show(session, selected)
     if usage or instances:
-        is_wide = session.output == "wide"
+        # `session.output` is also "wide" by default.
+        is_wide = click.get_current_context().params["output"] == "wide"
         lines = render_instances(instances, usage, session.width, is_wide=is_wide)
         session.print_lines((BLANK_LINE, *lines))
 

@@ -206,6 +206,11 @@ def _wait_and_report(
             )
     except KeyboardInterrupt:
         return report_interrupt()
+    except ApiError:
+        # No document will carry the warnings, which may explain the error.
+        if session.is_data_output and response["diagnostics"]:
+            session.inform(format_diagnostics(response["diagnostics"]))
+        raise
     if waited is not None:
         # Replace the predicted protection with what the nodes found on starting.
         status = session.status()

@@ -86,3 +86,14 @@ def test_protection_that_changes_with_a_move_is_shown_after_the_wait(apply, serv
 
     assert "--watchdog" in apply(placed % "n2", "--wait").stderr
     assert "PROTECTION" not in apply(placed % "n3", "--wait").stderr
+
+
+def test_warnings_are_printed_if_an_error_replaces_the_json_document(server, tmp_path):
+    server.on_loop(lambda: setattr(server.backend, "is_working", False))
+    (tmp_path / "site.yaml").write_text(APP + CLONE)
+    command = f"config apply {tmp_path}/site.yaml --yes -o json --wait=0.1s"
+
+    (result,) = console(server.path, tmp_path, command)
+
+    assert (result.code, "error" in json.loads(result.stdout)) == (124, True)
+    assert WARNING in result.stderr

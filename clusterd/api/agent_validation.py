@@ -5,11 +5,12 @@ Only the shipped agents are called: their `validate-all` is known to change noth
 
 import asyncio
 from collections.abc import Collection, Iterator
-from itertools import zip_longest
+from itertools import chain, repeat, zip_longest
 
 from clusterd.api.context import RequestContext
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import possible_params
+from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Primitive, Resource, primitives_of
 from clusterd.model.secrets import secret_references
@@ -19,14 +20,15 @@ from clusterd.state.readiness import (
     VALIDATIONS_MAX,
     Validation,
     ValidationQuery,
+    ValidationResult,
     mount_points,
 )
 from clusterd.state.replicated import Replicated
 from clusterd.views.relations import starts_first
-from clusterd.wire.peer_calls import VALIDATE
+from clusterd.wire.peer_calls import VALIDATE, Responses
 
-_SECONDS_MAX = 2.0
-_TIME_SHARE = 0.3
+_SECONDS_MAX = 60.0
+_TIME_SHARE = 0.4
 """The part of the request's remaining time that the agents may take."""
 
 
@@ -35,10 +37,11 @@ async def validate_changes(
     state: Replicated,
     old: Configuration,
     nodes: Collection[NodeName],
-) -> dict[tuple[ResourceName, NodeName], str]:
-    """Return why a resource that differs from `old` cannot start on one of `nodes`.
+) -> dict[tuple[ResourceName, NodeName], ValidationResult]:
+    """Return the result of each resource that differs from `old`, on each of `nodes`.
 
-    `state` has the new configuration. A check that does not finish in time is left out.
+    `state` has the new configuration. A node that is not online, or does not respond,
+    has unfinished results.
     """
     selected: dict[NodeName, list[Validation]] = {node: [] for node in nodes}
     for top, primitive in _changed(state.configuration, old):
@@ -50,22 +53,25 @@ async def validate_changes(
             if has_room and not bans.covers(node):
                 selected[node] += _validation(state, top, primitive, node)
         await asyncio.sleep(0)  # Let heartbeats through.
+    online = {each.name for each in state.hosts if each.state is MemberState.ONLINE}
     left = context.deadline - asyncio.get_running_loop().time()
     seconds = max(0.0, min(_SECONDS_MAX, _TIME_SHARE * left))
     queries = {
         node: ValidationQuery(validations=tuple(validations), seconds=seconds)
         for node, validations in selected.items()
-        if validations
+        if validations and node in online
     }
-    if not queries:
-        return {}
-    found = await context.backend.gather(VALIDATE, queries)
-    return {
-        (each.resource, node): reason
-        for node, reasons in found.results.items()
-        for each, reason in zip(selected[node], reasons, strict=False)
-        if reason
-    }
+    found = (
+        await context.backend.gather(VALIDATE, queries) if queries else Responses({})
+    )
+    results = {}
+    for node, validations in selected.items():
+        reason = found.failures.get(node, "the node is not online")
+        missing = repeat(ValidationResult(is_finished=False, reason=reason))
+        received = chain(found.results.get(node, ()), missing)
+        for validation, result in zip(validations, received, strict=False):
+            results[validation.resource, node] = result
+    return results
 
 
 def _changed(

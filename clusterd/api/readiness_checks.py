@@ -28,6 +28,7 @@ from clusterd.state.readiness import (
     ProgramKind,
     Readiness,
     ReadinessQuery,
+    ValidationResult,
     can_take_over,
     is_closed_on_purpose,
     listener_ports,
@@ -44,6 +45,10 @@ REMOTES_MAX = 32
 """Remote members that are asked about a configuration; `cluster health` asks all."""
 _TIME_SHARE = 0.5
 _PROGRAM_HINT = "correct that, or ban the resource from those nodes"
+_UNCHECKED_HINT = (
+    "to check on the node itself: clusterctl agent validate AGENT NAME=VALUE..."
+    " --level 10"
+)
 _PASSED = {
     "programs": "every node can execute the programs of its resources",
     "managers": "neither keepalived nor Pacemaker competes for the resources",
@@ -154,23 +159,38 @@ async def warn_unready_nodes(
     nodes += [each.name for each in online if each.is_remote][:REMOTES_MAX]
     changed = replace(state, configuration=new)
     survey = _Survey(changed)
-    _, objections = await asyncio.gather(
+    absent = [each.name for each in state.hosts if each.state is not MemberState.ONLINE]
+    _, results = await asyncio.gather(
         survey.ask(context, nodes, state.configuration),
-        validate_changes(context, changed, state.configuration, nodes),
+        validate_changes(context, changed, state.configuration, [*nodes, *absent]),
     )
     problems = survey.problems()
     explained = {(e.resource, node) for e, found in problems.items() for node in found}
-    for (resource, node), reason in sorted(objections.items()):
-        if (resource, node) not in explained:
-            message = f"resource `{resource}` cannot start"
-            objection = _Problem("programs", message, reason, _PROGRAM_HINT, resource)
-            problems.setdefault(objection, []).append(node)
+    unexplained = {key: results[key] for key in sorted(results.keys() - explained)}
+    for problem, node in _validation_problems(unexplained):
+        problems.setdefault(problem, []).append(node)
     for problem, affected in problems.items():
         message = problem.describe(affected)
         loaded = add_diagnostics(
             loaded, text, file, Code.UNREADY, [message], problem.hint, Severity.WARNING
         )
     return loaded
+
+
+def _validation_problems(
+    results: Mapping[tuple[ResourceName, NodeName], ValidationResult],
+) -> Iterator[tuple[_Problem, NodeName]]:
+    """Yield each objection, then a node's unfinished checks, grouped by their cause."""
+    unchecked: dict[tuple[NodeName, str], list[str]] = {}
+    for (resource, node), result in results.items():
+        if not result.is_finished:
+            unchecked.setdefault((node, result.reason), []).append(f"`{resource}`")
+        elif result.reason:
+            text = f"resource `{resource}` cannot start"
+            yield _Problem("programs", text, result.reason, _PROGRAM_HINT), node
+    for (node, reason), names in sorted(unchecked.items()):
+        text = f"could not check whether {abbreviate(names)} can start"
+        yield _Problem("programs", text, reason, _UNCHECKED_HINT), node
 
 
 async def readiness_checks(

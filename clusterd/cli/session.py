@@ -40,8 +40,8 @@ CHANGE_TIMEOUT = 5.0
 """Seconds to wait for a commit; long enough for a leader election."""
 HEALTH_TIMEOUT = 5.0
 """Seconds; includes waiting for nodes that do not respond."""
-PROXY_CHECK_TIMEOUT = 30.0
-"""Seconds to wait for a configuration that HAProxy may have to check on all nodes."""
+NODE_CHECK_TIMEOUT = 30.0
+"""Seconds to wait for a change that HAProxy or an agent may check on all nodes."""
 API_VERSION = "clusterd/v1"
 """Keys may be added within a version; any other change needs a new one."""
 _CLOSED: set[TextIO] = set()
@@ -117,11 +117,15 @@ class Session:
     def send_configuration(
         self, method: str, args: Mapping[str, Json], timeout: float = CHANGE_TIMEOUT
     ) -> Json:
-        """Like `change`, but wait longer if the `text` may have load balancers."""
-        has_balancers = "load-balancers" in str(args.get("text"))
-        return self.query(
-            method, args, PROXY_CHECK_TIMEOUT if has_balancers else timeout
-        )
+        """Like `change`, but wait longer if the nodes may have to check the `text`.
+
+        They check load balancers, and the parameters of shipped agents, which a command
+        with a `hold` does not change.
+        """
+        text = str(args.get("text"))
+        has_agents = "clusterd:" in text and "hold" not in args
+        has_checks = has_agents or "load-balancers" in text
+        return self.query(method, args, NODE_CHECK_TIMEOUT if has_checks else timeout)
 
     def query_list(
         self, method: str, key: str, args: Mapping[str, Json] | None = None

@@ -133,6 +133,14 @@ class ValidationQuery:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ValidationResult:
+    """The agent's objection, if any; without `is_finished`, why it gave no result."""
+
+    is_finished: bool
+    reason: str = ""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ProbeRequest:
     """Send a SYN to each of `targets`, and say what is known about `compare`."""
 

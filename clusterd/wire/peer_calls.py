@@ -25,6 +25,7 @@ from clusterd.state.readiness import (
     Readiness,
     ReadinessQuery,
     ValidationQuery,
+    ValidationResult,
 )
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals
@@ -351,13 +352,12 @@ VALIDATE = PeerCall(
     prefix=b"validate ",
     purpose="validate resources",
     request=_json(ValidationQuery),
-    response=_displayed(tuple[str, ...]),
+    response=_displayed(tuple[ValidationResult, ...]),
     on_full=Callers.FULL,  # It runs a program with parameters that the sender chose.
     on_remote=Callers.FULL,
     needs_leader=True,
     timeout=lambda query: 1.2 * query.seconds,
 )
-"""The result has each agent's objection; it is empty if there was none in time."""
 AGENT_REPORTS = PeerCall(
     prefix=b"agent-reports ",
     purpose="ask agents for reports",

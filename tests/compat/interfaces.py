@@ -40,6 +40,7 @@ CODEC_ROOTS = {
     "peer agent report query": "clusterd.state.agent_reports:ReportQuery",
     "peer agent report": "clusterd.state.agent_reports:AgentReport",
     "peer validation query": "clusterd.state.readiness:ValidationQuery",
+    "peer validation result": "clusterd.state.readiness:ValidationResult",
     "peer port probe request": "clusterd.state.readiness:ProbeRequest",
     "peer port probe reply": "clusterd.state.readiness:ProbeReply",
     "peer proxy check request": "clusterd.wire.peer_calls:CheckRequest",

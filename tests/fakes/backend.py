@@ -83,7 +83,7 @@ from clusterd.state.haproxy_reports import Balancer, Server
 from clusterd.state.load_balancers.followed import running_proxy
 from clusterd.state.local_view import LocalView, TakeoverView
 from clusterd.state.pair import partner_of
-from clusterd.state.readiness import Readiness, ReadinessQuery
+from clusterd.state.readiness import Readiness, ReadinessQuery, ValidationResult
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
@@ -421,7 +421,7 @@ class FakeBackend:
 
     def validate(self, node: NodeName, query):
         """Find no objection; a test may replace this."""
-        return ("",) * len(query.validations)
+        return (ValidationResult(is_finished=True),) * len(query.validations)
 
     def readiness(self, node: NodeName, query: ReadinessQuery) -> Readiness:
         """Find nothing wrong; a test may replace this."""

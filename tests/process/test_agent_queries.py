@@ -12,7 +12,9 @@ SCRIPT = "$state.report"
 UNTAGGED = AGENT.replace(
     "</actions>", '<action name="report" timeout="20s"/></actions>'
 ).replace("esac", f'report) touch "$state.called"; . "{SCRIPT}";;\nesac')
-TAGGED = UNTAGGED.replace("</actions>", '</actions><special tag="clusterd-report"/>')
+TAGGED = UNTAGGED.replace(
+    "</actions>", '</actions><special tag="clusterd"><clusterd-report/></special>'
+)
 
 
 @pytest.fixture(scope="module")
@@ -133,6 +135,22 @@ constraints:
         return [e["message"] for e in found["diagnostics"] if e["code"] == "C181"]
 
     voter.wait("the warning", lambda: warnings() == expected)
+
+
+def test_slow_check_is_awaited_and_an_unfinished_one_is_a_warning(nodes, tmp_path):
+    voter, _ = nodes
+    program, file = tmp_path / "haproxy", tmp_path / "site.yaml"
+    params = f"{{binary: {program}, config: {program}}}"
+    file.write_text(f"resources: {{lb: {{agent: clusterd:HAProxy, params: {params}}}}}")
+
+    def warnings(seconds, *options):
+        program.write_text(f"#!/bin/sh\nsleep {seconds}; echo [ALERT] bad; exit 1\n")
+        program.chmod(0o755)
+        return voter.ctl("config", "validate", str(file), *options).stderr
+
+    voter.wait("the objection", lambda: "`lb` cannot start on n1" in warnings(2.5))
+    late = "could not check whether `lb` can start on n1: the agent's check timed out"
+    voter.wait("the warning", lambda: late in warnings(600, "--timeout", "3s"))
 
 
 def test_frozen_node_gets_a_note_while_the_other_reports(nodes):

@@ -11,7 +11,7 @@ from clusterd.cli.click_types import Group
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, session_options
-from clusterd.cli.session import PROXY_CHECK_TIMEOUT, Session
+from clusterd.cli.session import NODE_CHECK_TIMEOUT, Session
 from clusterd.state.name_lists import abbreviate
 
 _REMOTES_HINT = (
@@ -103,7 +103,7 @@ def _nodes(listed: ListedSecretDocument) -> str:
 def _set(session: Session, name: str, value: str | None) -> int:
     args = {"name": name, "value": value}
     response = cast(
-        "SecretDocument", session.change("secret-set", args, PROXY_CHECK_TIMEOUT)
+        "SecretDocument", session.change("secret-set", args, NODE_CHECK_TIMEOUT)
     )
     action = "deleted" if value is None else "stored"
     missed, has_remotes = ", ".join(response["missed"]), response.get("has_remotes")

@@ -23,7 +23,12 @@ from clusterd.state.agent_reports import (
     parse_columns,
     short_note,
 )
-from clusterd.state.readiness import VALIDATIONS_MAX, Validation, ValidationQuery
+from clusterd.state.readiness import (
+    VALIDATIONS_MAX,
+    Validation,
+    ValidationQuery,
+    ValidationResult,
+)
 from clusterd.state.resource_state import Presence, presence
 from clusterd.wire.peer_calls import AGENT_TIMEOUT
 
@@ -32,7 +37,10 @@ _CALLS_MAX = 4
 _OUTPUT_MAX = 8192
 """Characters. The runner keeps only the end of a long output, and so could cut a secret
 in two, which would then not be masked."""
-_VALIDATE_TIMEOUT = 20.0
+_VALIDATE_MARGIN = 10.0
+"""Seconds by which an agent's timeout exceeds the query's, so that an agent does not
+report its own timeout as an objection."""
+_VALIDATION_LATE = "the agent's check timed out; a longer `--timeout` extends it"
 _LATE = "the agent's report timed out"
 
 
@@ -104,10 +112,11 @@ class AgentReporter:
 
 async def validate_resources(
     engine: AnyEngine, query: ValidationQuery
-) -> tuple[str, ...]:
-    """Return each agent's objection; empty if it has none, or was not done in time."""
+) -> tuple[ValidationResult, ...]:
+    """Run `validate-all` for each resource of the query, and return the results."""
     validations = query.validations[:VALIDATIONS_MAX]
-    reasons, slots = [""] * len(validations), asyncio.Semaphore(_CALLS_MAX)
+    late = ValidationResult(is_finished=False, reason=_VALIDATION_LATE)
+    results, slots = [late] * len(validations), asyncio.Semaphore(_CALLS_MAX)
 
     async def validate(position: int, validation: Validation) -> None:
         call = Operation(
@@ -116,8 +125,7 @@ async def validate_resources(
             session=0,
             instance=InstanceName(validation.resource),
             operation="validate-all",
-            # The limit below ends it first, so that no agent blames its own timeout.
-            timeout=_VALIDATE_TIMEOUT,
+            timeout=query.seconds + _VALIDATE_MARGIN,
             agent=str(AgentName("ocf", "clusterd", validation.agent)),
             params={
                 **validation.params,
@@ -127,13 +135,16 @@ async def validate_resources(
         )
         async with slots:
             exited = await engine.call_agent(call, InstanceName("@validate"))
-        if exited.status:
-            reasons[position] = _reason(call, exited)
+        if not exited.timed_out:
+            results[position] = ValidationResult(
+                is_finished=exited.status is not None,
+                reason="" if exited.status == 0 else _reason(call, exited),
+            )
 
     with suppress(TimeoutError):
         async with asyncio.timeout(query.seconds):
             await asyncio.gather(*(validate(*each) for each in enumerate(validations)))
-    return tuple(reasons)
+    return tuple(results)
 
 
 def _masked(call: Operation, text: str) -> str:

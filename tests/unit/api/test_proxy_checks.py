@@ -223,7 +223,12 @@ def test_lost_and_hung_nodes_do_not_block_a_change(served: Served) -> None:
 
     assert response["changed"]
     assert findings(response) == [
-        ("warning", 3, "could not be checked on n2, n3: no response")
+        ("warning", 3, "could not be checked on n2, n3: no response"),
+        (
+            "warning",
+            3,
+            "could not check whether `web` can start on n3: the node is not online",
+        ),
     ]
 
 

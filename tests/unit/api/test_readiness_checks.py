@@ -3,8 +3,13 @@
 import pytest
 
 from clusterd.model.user import Role
-from clusterd.state.readiness import VALIDATIONS_MAX, ProgramKind, Readiness
-from clusterd.wire.peer_calls import READINESS
+from clusterd.state.readiness import (
+    VALIDATIONS_MAX,
+    ProgramKind,
+    Readiness,
+    ValidationResult,
+)
+from clusterd.wire.peer_calls import READINESS, VALIDATE
 from tests.fakes.backend import FakeBackend
 from tests.unit.api.test_proxy_checks import as_role, ask
 from tests.unit.api.test_server import Served
@@ -99,7 +104,8 @@ def record_validations(served, reason=lambda _: ""):
 
     def respond(node, query):
         asked[node] = {each.resource: each for each in query.validations}
-        return tuple(reason(node) for _ in query.validations)
+        result = ValidationResult(is_finished=True, reason=reason(node))
+        return (result,) * len(query.validations)
 
     served.backend.validate = respond
     return asked
@@ -172,3 +178,25 @@ groups: {site: {members: [vip, app]}}
         "vip": True,
         "app": False,
     }
+
+
+def test_nodes_that_gave_no_result_are_named_once_for_all_resources(served):
+    text = "resources:\n  a: {agent: clusterd:VIP, params: {ip: 192.0.2.1}}\n"
+    text += "  b: {agent: clusterd:VIP, params: {ip: 192.0.2.2}}\n"
+    late = ValidationResult(is_finished=False, reason="timed out")
+    results = {
+        "n1": (ValidationResult(is_finished=True), late),
+        "n2": VALIDATE.unsupported(),
+    }
+    served.backend.validate = lambda node, _: results[node]
+    served.backend.lose("n3")
+
+    response = ask(served, "config-apply", text=text)
+
+    assert response["changed"]
+    assert messages(response) == [
+        "could not check whether `b` can start on n1: timed out",
+        "could not check whether `a`, `b` can start on n2: its clusterd version cannot"
+        " validate resources",
+        "could not check whether `a`, `b` can start on n3: the node is not online",
+    ]

@@ -5,9 +5,10 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -18,6 +19,7 @@ from clusterd.ocf.process import identify
 from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.certificates import certificate
+from tests.agents.delayed_syncs import wrap_program
 from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
 from tests.agents.test_conformance import judged
@@ -28,6 +30,7 @@ CLIENT = ("/usr/bin/python3", str(Path(__file__).with_name("amqp_client.py")))
 CONFIG = "default_user = app\ndefault_pass = CHANGE-ME\n"
 TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
+BUSY_SECONDS = 600
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.databases,
@@ -183,6 +186,7 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     nodes: list[Resource],
 ) -> None:
     first, second = nodes
+    configure(first, "listeners.tcp.default = 5673\n")  # The agent must ask for it.
     start_all(nodes)
     added = rabbitmqctl(first, "add_user", "shop", "secret")
     assert added.code == 0, added.stdout
@@ -197,17 +201,38 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     rabbitmqctl(second, "set_vm_memory_high_watermark", "absolute", "1MB")
     await_code(second, 190, "not serving: an alarm blocks clients: memory on")
     assert second.run("start").code == 0, "it runs"
+    rabbitmqctl(first, "eval", "rabbit_networking:stop_tcp_listener(5673).")
+    await_code(first, 1, "no AMQP listener")
     for each in (first, second, second):
         assert each.run("stop", timeout=60).code == 0
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
 
 
-def test_empty_directory_gives_up_no_queue(nodes: list[Resource]) -> None:
+def split_with_a_new_queue(first: Resource, second: Resource) -> None:
+    """Check that the losing side fails only once its new queues are gone."""
+    cut(first, [second])
+    for node, queue in ((second, "new"), (second, "both"), (first, "both")):
+        assert client(node, "publish", queue, "classic", "1", "60") == ["0"]
+    reconnect(first)
+
+    await_code(second, 190, "that would drop both in /, new in /;")
+    assert [examine(second).code for _ in range(3)] == [190] * 3
+    for queue in ("new", "both"):
+        assert client(second, "consume", queue) == ["0"]
+        assert rabbitmqctl(second, "delete_queue", queue).code == 0
+    await_code(second, 1, "network partition")
+
+
+def test_neither_a_split_nor_an_empty_directory_gives_up_a_queue(
+    nodes: list[Resource],
+) -> None:
     first, second = nodes
     start_all(nodes)
     assert client(second, "publish", "orders", "classic", "3", "60") == ["0", "1", "2"]
     columns = {"broker=running", "cluster=2 of 2", "connections=0", "queues=1"}
     wait("the columns", lambda: columns <= {*second.run("report").stdout.splitlines()})
+    if not uses_khepri(first):
+        split_with_a_new_queue(first, second)
     assert second.run("stop", timeout=120).code == 0
 
     unmounted = second.having(datadir=second.parameters["datadir"] + "-empty")
@@ -237,6 +262,9 @@ def test_validation_says_why_a_node_cannot_start(nodes: list[Resource]) -> None:
     directory = Path(node.parameters["datadir"], "mnesia", name(node))
     directory.mkdir(parents=True)
     assert validate() == (2, f"user `rabbitmq` cannot write to {directory}")
+    if "RABBITMQ_PROGRAMS" not in os.environ:
+        node = with_variables(node, "MNESIA_DIR=/usr\n")
+        assert validate() == (2, "user `rabbitmq` cannot write to /usr")
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
@@ -439,36 +467,51 @@ def test_node_without_a_list_of_partitions_is_healthy_and_is_drained(
     assert "maintenance (drain) mode" in log.read_text()
 
 
+@pytest.mark.parametrize("nodes", [3], indirect=True)
 @pytest.mark.long
-def test_busy_cluster_is_not_reported_as_sick(nodes: list[Resource]) -> None:
+def test_busy_cluster_with_slow_syncs_is_not_reported_as_sick(
+    nodes: list[Resource],
+) -> None:
+    home = nodes[0].directory.parents[1] / "programs"
+    home.mkdir()
+    wrap_program(PROGRAMS / "rabbitmq-server", home)
+    for program in ("rabbitmqctl", "rabbitmq-queues"):
+        (home / program).symlink_to(PROGRAMS / program)
+    nodes = [each.having(programs=str(home)) for each in nodes]
     start_all(nodes)
-    publishers = [
-        subprocess.Popen(
-            [
-                *node.inside,
-                *CLIENT,
-                "publish",
-                "127.0.0.1",
-                kind,
-                kind,
-                "9999999",
-                "90",
-            ],
-            stdout=subprocess.DEVNULL,
-        )
-        for node in nodes * (os.cpu_count() or 1)
-        for kind in ("classic", "quorum")
-    ]
-    spinning = ["timeout", "90", "sh", "-c", "while :; do :; done"]
-    spinners = [subprocess.Popen(spinning) for _ in range(os.cpu_count() or 1)]
-    outcomes = []
-    while any(each.poll() is None for each in publishers):
-        outcomes += [examine(each) for each in nodes]
-    for each in spinners:
-        each.wait()
+    assert "syncs.so" in Path(f"/proc/{nodes[0].pid()}/maps").read_text()
+    loads = [(node, kind) for node in nodes for kind in ("classic", "quorum")]
+    for node, kind in loads:
+        assert client(node, "publish", kind + name(node), kind, "1", "60") == ["0"]
 
-    assert {each.returncode for each in publishers} == {-signal.SIGALRM}
-    assert {(each.code, each.reason) for each in outcomes} == {(0, "")}
+    with ExitStack() as stack:
+
+        def launch(*command: str) -> subprocess.Popen[bytes]:
+            process = subprocess.Popen(command, stdout=subprocess.PIPE)
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        (home / "slow").touch()
+        stack.callback((home / "slow").unlink)
+        limit = str(2 * BUSY_SECONDS)
+        for _ in range(os.cpu_count() or 1):
+            launch(CLIENT[0], "-c", f"import signal; signal.alarm({limit})\nwhile 1: 0")
+        publishers = []
+        for node, kind in loads:
+            words = ("127.0.0.1", kind + name(node), kind, "9999999", limit)
+            publishers.append(launch(*node.inside, *CLIENT, "publish", *words))
+
+        end, seen = time.monotonic() + BUSY_SECONDS, set()
+        while time.monotonic() < end:
+            seen |= {(each.code, each.reason) for each in map(examine, nodes)}
+            time.sleep(2)
+
+        assert seen == {(0, "")}
+        for each in publishers:
+            assert each.poll() is None
+            each.kill()
+            assert each.communicate()[0], "no message was confirmed"
 
 
 @pytest.mark.long

@@ -47,6 +47,7 @@ class Examination:
         self._previous = read_text(call.file("findings")).splitlines()
         self._findings: list[str] = []
         self._query_error = ""
+        self._must_rejoin = False
         self.health: Health | None = None
         try:
             self.health = node.health()
@@ -85,7 +86,8 @@ class Examination:
             return ""
         if (problem := self.refusal()) or self.health is None:
             return problem
-        if is_minority_partition(self.health, names):
+        self._must_rejoin = is_minority_partition(self.health, names)
+        if self._must_rejoin and not self.health.unshared_queues:
             return describe_health(self.health)
         # A virtual host is also stopped while it is being added or deleted.
         stopped = [e for e in self.health.stopped_vhosts if self._lasts(f"vhost {e}")]
@@ -94,7 +96,7 @@ class Examination:
         return ""
 
     def warnings(self, serving: "Callable[[list[str]], list[str]]") -> "Iterator[str]":
-        """Yield the problems that a restart would not solve.
+        """Yield the problems that a restart would not solve; call `failure` first.
 
         `serving` returns the members that serve, but are not among the given nodes.
         """
@@ -128,7 +130,14 @@ class Examination:
     def _cluster_warnings(
         self, health: Health, serving: "Callable[[list[str]], list[str]]"
     ) -> "Iterator[str]":
-        if health.split_from:
+        if self._must_rejoin:
+            queues = health.unshared_queues
+            more = f" and {len(queues) - 3} more" if len(queues) > 3 else ""
+            yield (
+                f"{describe_health(health)}; it is not restarted, because that would"
+                f" drop {', '.join(queues[:3])}{more}; empty and delete these queues"
+            )
+        elif health.split_from:
             yield describe_health(health)
         if health.alarms:
             # A burst of messages can raise a memory alarm for a moment.

@@ -48,6 +48,9 @@ class Health:
     members: "Sequence[str]" = ()
     other_sides: "Sequence[Sequence[str]] | None" = None
     """`running` as seen by each node of `split_from` that responds."""
+    unshared_queues: "Sequence[str]" = ()
+    """Its durable queues that another side of a partition lacks, or has on other nodes.
+    Rejoining that side would drop them."""
     stopped_vhosts: "Sequence[str]" = ()
     amqp_listeners: "Sequence[tuple[str, str, int]]" = ()
     """The protocol, address and port of each; those without TLS come first."""

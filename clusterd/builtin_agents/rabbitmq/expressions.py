@@ -30,6 +30,18 @@ Alarm = fun
     ({{resource_limit, What, Node}, _}) -> #{resource => What, node => Node};
     ({What, _}) -> #{resource => Text("~0p", [What]), node => node()}
 end,
+Homes = fun(Q) -> case amqqueue:get_type(Q) of
+    rabbit_classic_queue -> [node(amqqueue:get_pid(Q))];
+    _ -> lists:sort(maps:get(nodes, amqqueue:get_type_state(Q)))
+end end,
+Placed = fun(Queues, N) ->
+    [{amqqueue:get_name(Q), Try(fun() -> Homes(Q) end, [N])} || Q <- Queues] end,
+Remote = fun(N) -> Try(fun() ->
+    Placed(rpc:call(N, ets, tab2list, [rabbit_durable_queue], 1000), N) end, []) end,
+UnknownTo = fun(N) -> [Text("~ts in ~ts", [Queue, Host])
+    || {{resource, Host, _, Queue}, Nodes}
+        <- Placed(ets:tab2list(rabbit_durable_queue), node()) -- Remote(N),
+    lists:member(node(), Nodes)] end,
 rabbit_json:encode(case rabbit:is_running() of
     false -> #{
         is_running => false,
@@ -46,6 +58,8 @@ rabbit_json:encode(case rabbit:is_running() of
             running_nodes => Running(),
             partitions => #{node() => Split},
             other_sides => lists:filter(fun erlang:is_list/1, Sides),
+            unshared_queues => lists:usort(lists:flatmap(UnknownTo,
+                [N || {N, Side} <- lists:zip(Split, Sides), is_list(Side)])),
             members => Members(),
             uses_khepri => IsKhepri(),
             stopped_vhosts => rabbit_vhost_sup_sup:check(),

@@ -49,7 +49,7 @@ class Machine:
 def machine() -> Iterator[Machine]:
     """Create a host without a network interface."""
     keeper = subprocess.Popen(
-        ["unshare", "--net", "sh", "-c", "echo up; exec sleep 600"],
+        ["unshare", "--net", "sh", "-c", "echo up; exec sleep 3600"],
         stdout=subprocess.PIPE,
         text=True,
     )

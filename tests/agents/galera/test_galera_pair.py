@@ -1,10 +1,11 @@
 """One pair of Galera servers: settings, the monitor's checks and a forced bootstrap."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
-from tests.agents.galera_members import (
+from tests.agents.galera.members import (
     MARKS,
     await_monitor,
     form,
@@ -125,6 +126,24 @@ def test_read_only_server_fails_only_while_a_peer_can_commit(nodes):
     sql(second, "SET GLOBAL read_only=OFF")
     assert [monitor(second)[0], monitor(first)[0]] == [8, 9]
     sql(first, "SET GLOBAL read_only=OFF")
+
+
+def test_data_that_galera_has_refused_as_ahead_stays_refused(nodes):
+    """Galera itself would accept it, once the cluster has passed its seqno."""
+    second, data = nodes[1], home(nodes[1]) / "data"
+    must(second, "stop")
+    state, history = data / "grastate.dat", data / "clusterd-history"
+    original = {each: each.read_text() for each in (state, history)}
+    state.write_text(re.sub(r"seqno:.*", "seqno: 999", original[state]))
+    must(second, "start")
+
+    assert "has applied" in second.run("promote", timeout=120).reason
+
+    must(second, "stop", "start")
+    assert "had more commits than the running cluster" in monitor(second)[1]
+    for file, text in original.items():
+        file.write_text(text)
+    must(second, "stop", "start", "promote")
 
 
 def test_commits_that_a_forced_bootstrap_has_left_out_are_kept(site, nodes):

@@ -5,14 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from tests.agents.galera_members import (
+from tests.agents.galera.members import (
     MARKS,
     await_monitor,
     crash,
     form,
     home,
     insert,
-    members,
     monitor,
     must,
     options,
@@ -24,17 +23,6 @@ from tests.agents.galera_members import (
 from tests.compat.release import RELEASES, released_tree, require_history
 
 pytestmark = [*MARKS, pytest.mark.long]
-
-
-@pytest.fixture
-def site():
-    with members(2) as made:
-        yield made
-
-
-@pytest.fixture
-def nodes(site):
-    return site[1]
 
 
 def released(node):

@@ -3,7 +3,6 @@
 import os
 import signal
 import subprocess
-import sys
 import time
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -11,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from tests.agents.delayed_syncs import wrap_program
-from tests.agents.galera_members import (
+from tests.agents.galera.members import (
     MARKS,
+    THREE_MEMBERS,
     await_monitor,
     clients,
     form,
     home,
     insert,
-    members,
     monitor,
     must,
     options,
@@ -30,20 +29,10 @@ from tests.agents.galera_members import (
 
 pytestmark = MARKS
 
+BUSY_SECONDS = 600
 WRITES = """DELIMITER //
 LOOP INSERT INTO shop.t VALUES (CONNECTION_ID(), 0) ON DUPLICATE KEY UPDATE j = j + 1;
 END LOOP"""
-
-
-@pytest.fixture
-def site():
-    with members(2) as made:
-        yield made
-
-
-@pytest.fixture
-def nodes(site):
-    return site[1]
 
 
 def with_delayed_syncs(node):
@@ -257,19 +246,23 @@ def test_schema_change_after_a_long_comment_fails_no_server(nodes):
 
 
 @pytest.mark.long
+@THREE_MEMBERS  # Of two, a stalled one would not fail anyway.
 def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(nodes):
     nodes = [with_delayed_syncs(each) for each in nodes]
     form(nodes)
-    spin = [sys.executable, "-c", "for _ in range(10**10): pass"]
-    reads = "DO BENCHMARK(10000000000, MD5('a'))"
+    spin = ["timeout", str(2 * BUSY_SECONDS), "sh", "-c", "while :; do :; done"]
+    reads = "DO BENCHMARK(1000000000000, MD5('a'))"
 
     with ExitStack() as stack:
+        load = []
         for _ in range(len(os.sched_getaffinity(0))):
-            stack.callback(stack.enter_context(subprocess.Popen(spin)).kill)
+            load.append(stack.enter_context(subprocess.Popen(spin)))
+            stack.callback(load[-1].terminate)
         for each in nodes:
             (home(each) / "slow").touch()
-        stack.enter_context(clients(nodes[0], *[WRITES] * 32, reads, reads))
-        seen = keep_monitoring(nodes, 120)
+        load += stack.enter_context(clients(nodes[0], *[WRITES] * 32, reads, reads))
+        seen = keep_monitoring(nodes, BUSY_SECONDS)
+        assert {each.poll() for each in load} == {None}
 
     assert {code for code, _ in seen} <= {8, 191}, seen
     assert not any(reason.startswith("not serving") for _, reason in seen), seen

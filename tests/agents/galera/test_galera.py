@@ -5,14 +5,13 @@ from dataclasses import replace
 
 import pytest
 
-from tests.agents.galera_members import (
+from tests.agents.galera.members import (
     MARKS,
     await_monitor,
     clients,
     crash,
     form,
     home,
-    members,
     monitor,
     must,
     sql,
@@ -21,22 +20,6 @@ from tests.agents.runner import PATH
 from tests.agents.test_conformance import judged
 
 pytestmark = MARKS
-
-
-@pytest.fixture
-def site():
-    with members(2) as made:
-        yield made
-
-
-@pytest.fixture
-def board(site):
-    return site[0]
-
-
-@pytest.fixture
-def nodes(site):
-    return site[1]
 
 
 @pytest.fixture
@@ -100,19 +83,9 @@ def test_extra_port_shows_that_a_full_server_still_works(nodes):
 
 
 @pytest.mark.long
-def test_failed_join_reports_its_cause(nodes, folder):
+def test_join_that_times_out_reports_the_running_transfer(nodes, folder):
     first, second = nodes
     form(nodes)
-    must(second, "demote", "stop")
-    state = home(second) / "data/grastate.dat"
-    lines = state.read_text().splitlines()
-    ahead = ["seqno: 999" if line.startswith("seqno") else line for line in lines]
-    state.write_text("\n".join(ahead) + "\n")
-    must(second, "start")
-    assert "has applied" in second.run("promote", timeout=60).reason
-    # Galera itself would accept it, once the cluster has passed seqno 999.
-    must(second, "stop", "start")
-    assert "had more commits than the running cluster" in monitor(second)[1]
     must(second, "stop")
 
     tool = folder / "wsrep_sst_endless"

@@ -22,6 +22,7 @@ MARKS = [
     pytest.mark.lab,
     pytest.mark.skipif(bool(skip_reason()), reason=skip_reason()),
 ]
+THREE_MEMBERS = pytest.mark.parametrize("site", [3], indirect=True)
 CONFIG = """[mariadbd]
 datadir={home}/data
 socket={home}/socket/sock

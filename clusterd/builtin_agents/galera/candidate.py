@@ -22,6 +22,7 @@ from clusterd.builtin_agents.galera.election import (
 )
 from clusterd.builtin_agents.galera.history import (
     Bootstrap,
+    add_nodes,
     describe_divergence,
     extend,
     format_history,
@@ -133,6 +134,27 @@ class Candidate:
         """Return the history of the running cluster, or else that of the local data."""
         history = _cluster_of(self.serving_peers())[1]
         return format_history(history) or self.details.get("history", "")
+
+    def history_with_older_members(self, cluster_size: int) -> str:
+        """Return the local history with the members that serve under an older agent.
+
+        That agent stores no history, so only the other members can record that its
+        data has followed their bootstraps. Returns "" if there is nothing to add.
+        """
+        history = self._local_report.history or []
+        names = {each.name for each in self._members}
+        unlisted = {name for each in history for name in names - set(each.nodes)}
+        if not unlisted:
+            return ""
+        peers = self.serving_peers()
+        if len(peers) >= cluster_size:  # One of them is not in this server's cluster.
+            return ""
+        older = [
+            each.member.name
+            for each in peers
+            if each.member.name in unlisted and not each.uuid and each.is_serving
+        ]
+        return format_history(add_nodes(history, older)) if older else ""
 
     def join_refusal(self) -> str:
         """Return why the local data must not join the running cluster; else ""."""

@@ -38,12 +38,22 @@ STATUS = (
 """With VARIABLES, what this module needs in `status`."""
 
 _APPLIER = "system user"
+_BACKUP_LOCK = "waiting for backup lock"
 _COMMIT_STATES = (
     "commit",
     "waiting for certification",
     "writing to binlog",
-    "waiting for backup lock",
+    _BACKUP_LOCK,
 )
+_LOCK_STATES = (
+    _BACKUP_LOCK,
+    "waiting for table flush",
+    "waiting for table level lock",
+    "waiting for table metadata lock",
+    "waiting for toi ddl",
+    "waiting to execute in isolation",
+)
+"""An applier that waits for `LOCK TABLES` can also show the last two."""
 _SCHEMA_CHANGES = frozenset(
     ("ALTER", "ANALYZE", "CREATE", "DROP", "OPTIMIZE", "RENAME", "REPAIR", "TRUNCATE")
 )
@@ -72,6 +82,11 @@ class Thread:
         return is_waiting and self.user != _APPLIER
 
     @property
+    def is_locked_out(self) -> bool:
+        """Whether it waits for another session's lock on a table or on the server."""
+        return self.state in _LOCK_STATES
+
+    @property
     def is_changing_schema(self) -> bool:
         """Whether it runs a schema change, during which Galera commits nothing."""
         if self.state in _SCHEMA_CHANGE_STATES:
@@ -85,12 +100,24 @@ class Outage:
     """Why clients cannot commit. `is_local`: they could without this server.
 
     `option` is the flag in the option files that would cause it again after a restart.
+    `is_backup`: a backup may be the cause, so the server must keep running.
+    `is_hung`: the server is unlikely to shut down cleanly.
     """
 
-    def __init__(self, why: str, *, is_local: bool, option: str = "") -> None:
+    def __init__(
+        self,
+        why: str,
+        *,
+        is_local: bool,
+        option: str = "",
+        is_backup: bool = False,
+        is_hung: bool = False,
+    ) -> None:
         self.option = option
         self.why = why
         self.is_local = is_local
+        self.is_backup = is_backup
+        self.is_hung = is_hung
 
 
 def find_refusal(status: "Mapping[str, str]") -> Outage | None:
@@ -139,25 +166,30 @@ def explain_stall(
     # A backup takes its server out of flow control, and so blocks only local clients.
     is_desynced = status.get("wsrep_local_state_comment", "").startswith("Donor")
     is_committing = any(each.is_committing for each in threads)
-    if not (is_committing or is_paused or (behind and not is_desynced)):
-        return None
-    is_applying = behind or any(
-        each.user == _APPLIER and "row" in each.state for each in threads
-    )
-    if changes_rows and is_applying and not is_desynced:  # A large transaction.
+    is_waiting = is_committing or is_paused or (behind and not is_desynced)
+    # Before the test for progress: a schema change that copies a table changes rows.
+    if any(each.is_changing_schema for each in threads) and (
+        is_waiting or any(each.is_locked_out for each in threads)
+    ):
+        return Outage("commits wait for a schema change", is_local=False)
+    appliers = [each for each in threads if each.user == _APPLIER]
+    is_applying = behind or any("row" in each.state for each in appliers)
+    is_large_transaction = changes_rows and is_applying and not is_desynced
+    if not is_waiting or is_large_transaction:
         return None
     if is_donor:
         why = "commits wait for a state transfer to another member"
         return Outage(why, is_local=False)
-    if any(each.is_changing_schema for each in threads):
-        return Outage("commits wait for a schema change", is_local=False)
-    if is_paused and not behind and not is_desynced:
+    if is_desynced or any(each.state == _BACKUP_LOCK for each in threads):
+        why = "commits wait for a backup lock, or while `wsrep_desync` is on"
+        return Outage(why, is_local=True, is_backup=True)
+    if is_paused and not behind:
         return Outage(PAUSED, is_local=False)
-    why = f"the server commits nothing, with {behind} write sets to apply"
-    if is_desynced:
-        why = "commits wait for a backup lock"
-    # A dump's table locks block the applier, but no commit until flow control begins.
+    # A blocked applier holds up no commit until flow control begins.
     blocks_commits = is_committing or status.get("wsrep_flow_control_active") != "false"
-    # Without the PROCESS privilege, a schema change would not be in `threads`.
-    sees_all = any(each.user == _APPLIER for each in threads)
-    return Outage(why, is_local=blocks_commits and sees_all)
+    if any(each.is_locked_out for each in appliers):
+        why = "replication waits for a table lock, such as that of a dump"
+        return Outage(why, is_local=blocks_commits, is_backup=True)
+    why = f"the server commits nothing, with {behind} write sets to apply"
+    # Without the PROCESS privilege, `threads` has no applier, schema change or lock.
+    return Outage(why, is_local=blocks_commits and bool(appliers), is_hung=True)

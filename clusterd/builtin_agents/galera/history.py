@@ -18,8 +18,9 @@ _UUID_DIGITS = 8
 
 
 class Bootstrap:
-    """A bootstrap from the position `uuid`:`seqno`, for which `nodes` had reported.
+    """A bootstrap from the position `uuid`:`seqno`.
 
+    `nodes` had reported for it, or have joined since under an agent before 0.6.0.
     `uuid` is abbreviated. A negative `seqno` marks data that has diverged at an unknown
     position.
     """
@@ -68,6 +69,21 @@ def extend(history: "Sequence[Bootstrap]", new: Bootstrap) -> list[Bootstrap]:
     return entries
 
 
+def add_nodes(
+    history: "Iterable[Bootstrap]", nodes: "Sequence[str]"
+) -> list[Bootstrap]:
+    """Return the history with `nodes` listed in each bootstrap."""
+    return [
+        Bootstrap(
+            each.identifier,
+            each.uuid,
+            each.seqno,
+            dict.fromkeys((*each.nodes, *nodes)),
+        )
+        for each in history
+    ]
+
+
 def describe_divergence(
     node: str,
     position: Position,
@@ -79,9 +95,9 @@ def describe_divergence(
     """Return why a node's data may have commits that a cluster lacks; else "".
 
     `own` is the history of the data. It is None for a logical or `mariadb-backup` copy
-    and for an agent before 0.6.0; such data is trusted across the bootstraps for which
-    the node had reported. `uuid` and `history` describe the cluster, and are empty if
-    its agents have published none.
+    and for an agent before 0.6.0; such data is trusted across the bootstraps that list
+    the node. `uuid` and `history` describe the cluster, and are empty if its agents
+    have published none.
     """
     short = position.uuid[:_UUID_DIGITS]
     if own is None:

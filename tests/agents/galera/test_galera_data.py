@@ -90,6 +90,44 @@ def test_member_with_an_older_agent_is_not_refused_after_its_upgrade(nodes):
     assert rows(second) == {1}
 
 
+def with_older_agent(nodes):
+    """Form a cluster; return n1, n2 with the agent of 0.5.0, and the upgraded n2."""
+    old = released(nodes[1]).having(datadir=str(home(nodes[1]) / "data"))
+    first, second = (each.having(members=old.parameters["members"]) for each in nodes)
+    form((first, old))
+    return first, old, second
+
+
+def test_member_that_joined_late_under_an_older_agent_is_not_refused(nodes):
+    first, old, second = with_older_agent(nodes)
+    must(old, "stop")
+    must(first, "stop")
+    must(first.having(members="n1=192.0.2.1:5567"), "start", "promote")
+    must(old, "start", "promote")
+    insert(second, 1)
+    monitor(first)
+    must(old, "stop")
+
+    must(second, "start", "promote")
+
+    assert rows(second) == {1}
+
+
+def test_commits_made_under_an_older_agent_that_a_bootstrap_left_out_are_kept(nodes):
+    first, old, second = with_older_agent(nodes)
+    must(first, "stop")
+    insert(second, 1)
+    must(old, "stop")
+    must(first.having(members="n1=192.0.2.1:5567"), "start", "promote")
+    insert(first, *range(10, 20))
+    must(old, "start")
+    monitor(first)
+
+    must(second, "stop", "start")
+
+    assert_refused(second, "only up to a bootstrap")
+
+
 def test_standalone_database_in_the_configured_directory_is_served(nodes):
     first, second = nodes
     alone = second.having(members="n2=192.0.2.2")

@@ -137,53 +137,85 @@ def test_busy_server_that_has_no_connection_for_the_monitor_does_not_fail(nodes)
 
 
 @pytest.mark.long
+@THREE_MEMBERS
 def test_only_the_member_that_causes_endless_flow_control_fails(nodes):
-    first, second = nodes
-    form(nodes)
+    first, second, third = nodes[0], with_delayed_syncs(nodes[1]), nodes[2]
+    form((first, second, third))
 
-    with holding(second, "LOCK TABLES shop.t READ"), clients(first, WRITES):
+    (home(second) / "hang").touch()
+    with clients(first, WRITES):
         patient = second.having(failures="100")
         await_monitor(patient, 191, "caused by this node")
         await_monitor(patient, 191, "the server commits nothing")
         paused = "not serving: commits wait because another member"
         assert 9 not in await_monitor(first, 191, paused)
         await_monitor(second, 9, "the server commits nothing")
-        must(second, "demote")
+        must(second, "stop")
 
         await_monitor(first, 8)
 
 
 @pytest.mark.long
-def test_dump_with_table_locks_fails_no_server_while_no_commit_waits(nodes):
-    first, second = nodes
+@THREE_MEMBERS
+def test_dump_with_table_locks_fails_no_server(nodes):
+    first, second, _ = nodes
     form(nodes)
+    cause = "not serving: replication waits for a table lock"
 
     with holding(second, "LOCK TABLES shop.t READ LOCAL"):  # As `mariadb-dump` does.
         insert(first, 1, 2, 3)
+        assert 9 not in await_monitor(second, 191, cause)
 
-        await_monitor(second, 191, "the server commits nothing")
-        code, reason = monitor(second)
-        assert (code, reason.startswith("not serving")) == (191, True), reason
-        insert(first, 4)
+        with clients(first, WRITES):
+            assert 9 not in await_monitor(first, 191, "because another member")
+            for _ in range(3):
+                assert monitor(second)[1].startswith(cause)
 
 
 @pytest.mark.long
-def test_backup_lock_fails_a_server_only_while_its_own_clients_wait(nodes):
-    first, second = nodes
+@THREE_MEMBERS
+@pytest.mark.parametrize(
+    "lock",
+    [
+        "FLUSH TABLES WITH READ LOCK",
+        "BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT",
+        "SET GLOBAL wsrep_desync=ON; FLUSH TABLES WITH READ LOCK",
+    ],
+    ids=["flush", "stage", "desync"],
+)
+def test_backup_lock_is_reported_while_clients_wait_and_fails_no_server(nodes, lock):
+    first, second, _ = nodes
     form(nodes)
+    cause = "not serving: commits wait for a backup lock"
 
-    with holding(second, "FLUSH TABLES WITH READ LOCK"):
+    with holding(second, lock):
         insert(first, 1, 2, 3)
-        assert set(keep_monitoring(nodes, 15)) == {(8, "")}
+        assert set(keep_monitoring(nodes, 10)) == {(8, "")}
 
         with clients(second, WRITES):
-            await_monitor(second, 9, "commits wait for a backup lock")
+            assert 9 not in await_monitor(second, 191, cause)
+            for _ in range(3):
+                assert monitor(second)[1].startswith(cause)
 
 
 @pytest.mark.long
+@THREE_MEMBERS
+def test_checks_during_a_backup_do_not_count_towards_a_restart(nodes):
+    second = nodes[1]
+    form(nodes)
+    with holding(second, "FLUSH TABLES WITH READ LOCK"), clients(second, WRITES):
+        await_monitor(second, 191, "not serving: commits wait for a backup lock")
+
+        sql(second, "SET GLOBAL wsrep_reject_queries=ALL")
+
+        assert [monitor(second)[0], monitor(second)[0]] == [191, 9]
+
+
+@pytest.mark.long
+@THREE_MEMBERS
 def test_server_with_a_hung_disk_fails_and_is_killed(nodes):
-    first, second = with_delayed_syncs(nodes[0]), nodes[1]
-    form((first, second))
+    first, second, third = with_delayed_syncs(nodes[0]), *nodes[1:]
+    form((first, second, third))
     insert(first, 1)
 
     (home(first) / "hang").touch()
@@ -192,27 +224,56 @@ def test_server_with_a_hung_disk_fails_and_is_killed(nodes):
         stopped = first.having(stop_timeout="1h").run("stop", timeout=36000)
 
     assert (stopped.code, "killing" in stopped.stderr) == (0, True)
+    insert(second, 2)
     (home(first) / "hang").unlink()
-    must(second, "demote")
-    must(first, "start")
-    monitor(second)
-    must(second, "promote")
-    assert 1 in rows(second)
+    must(first, "start", "promote")
+    assert {1, 2} <= rows(first)
+
+
+@pytest.mark.long
+def test_hung_server_is_not_killed_if_the_other_would_lose_its_quorum(nodes):
+    first, second = with_delayed_syncs(nodes[0]), nodes[1]
+    form((first, second))
+
+    (home(first) / "hang").touch()
+    with clients(first, WRITES):
+        assert 9 not in await_monitor(first, 191, "would lose its quorum")
+        insert(second, -1)
+
+        (home(first) / "hang").unlink()
+        await_monitor(first, 8)
+
+
+@pytest.mark.long
+def test_failed_server_of_two_gets_the_time_to_leave_in_good_order(nodes):
+    first, second = nodes[0], with_delayed_syncs(nodes[1])
+    form((first, second))
+    sql(second, "SET GLOBAL read_only=ON")
+    await_monitor(second, 9)
+    (home(second) / "slow").touch()
+
+    stopped = second.run("stop", timeout=600)
+
+    assert (stopped.code, "killing" in stopped.stderr) == (0, False)
+    insert(first, 1)
 
 
 @pytest.mark.long
 def test_frozen_server_fails(nodes):
     form(nodes)
+    monitor(nodes[1])
 
     os.kill(nodes[1].pid(), signal.SIGSTOP)
 
     await_monitor(nodes[1], 9, "does not respond")
-    must(nodes[1], "stop")
+    await_monitor(nodes[0], 9, "quorum lost")
+    assert nodes[1].having(stop_timeout="1h").run("stop", timeout=36000).code == 0
 
 
 @pytest.mark.long
+@THREE_MEMBERS
 def test_long_schema_change_and_large_transaction_fail_no_server(nodes):
-    first, _ = nodes
+    first = nodes[0]
     form(nodes)
     sql(first, "CREATE TABLE shop.heap AS SELECT seq FROM shop.seq_1_to_15000")
     # Without a key, the applier scans the table for each row.
@@ -227,7 +288,7 @@ def test_long_schema_change_and_large_transaction_fail_no_server(nodes):
 
 
 @pytest.mark.long
-def test_schema_change_after_a_long_comment_fails_no_server(nodes):
+def test_commits_that_wait_for_a_copying_schema_change_are_reported(nodes):
     """`SHOW PROCESSLIST` has only the first 100 characters of a statement."""
     first, second = nodes
     form(nodes)
@@ -240,8 +301,11 @@ def test_schema_change_after_a_long_comment_fails_no_server(nodes):
 
     with clients(first, f"EXECUTE IMMEDIATE '{change}'"):
         wait("the schema change", lambda: sql(second, running))
-        with clients(first, WRITES):
+        with clients(first, "INSERT INTO shop.u VALUES (0)"):
             await_monitor(first, 191, "commits")
+            assert monitor(first) == (191, waiting)
+        with clients(first, WRITES), clients(second, WRITES):
+            await_monitor(second, 191, waiting)
             assert monitor(first) == (191, waiting)
 
 

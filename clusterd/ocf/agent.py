@@ -121,6 +121,15 @@ class Agent:
         if path:
             write_file(path, f"{pid}\n")
 
+    def report_killed(self, pids: list[int]) -> None:
+        """In `stop`, report killed processes that hang on a disk and do no harm.
+
+        They then do not fail the stop. Never do this if another node uses that disk.
+        """
+        path = self.call.environment.get("CLUSTERD_KILLED", "")
+        if path and pids:
+            write_file(path, "".join(f"{each}\n" for each in pids))
+
 
 def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
     """Parse the OCF_RESKEY_* variables; raise NotConfigured listing every error.

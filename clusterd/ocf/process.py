@@ -27,6 +27,7 @@ _DEAD_STATES = ("Z", "X")
 # Fields of /proc/PID/stat after the command's closing bracket, see proc(5).
 _STATE, _PARENT, _SESSION, _STARTED, _EXIT_STATUS = 0, 1, 3, 19, 49
 _MEMORY, _CODE_END, _ENVIRONMENT_START, _ENVIRONMENT_END = 20, 24, 47, 48
+_SIGKILL_MASK = 1 << 8
 _EXEC_TIMEOUT = 2.0
 """Most seconds to wait for a process to finish an execve(2)."""
 
@@ -97,6 +98,17 @@ def started_at(pid: int) -> int | None:
     return (
         int(fields[_STARTED]) if fields and fields[_STATE] not in _DEAD_STATES else None
     )
+
+
+def is_hanging(pid: int) -> bool:
+    """Tell whether a process was killed, but waits in the kernel, as for a disk.
+
+    It may finish that write, but it will run no further instruction.
+    """
+    lines = (each.split() for each in read_text(f"/proc/{pid}/status").splitlines())
+    status = {words[0]: words[1] for words in lines if len(words) > 1}
+    pending = int(status.get("SigPnd:", "0"), 16) | int(status.get("ShdPnd:", "0"), 16)
+    return status.get("State:") == "D" and bool(pending & _SIGKILL_MASK)
 
 
 def exit_status(process: Process) -> int | None:

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Run
 from clusterd.runner.settings import Settings
+from clusterd.runner.watch import killed_file
 
 _BASE_ENVIRONMENT = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
@@ -34,6 +35,8 @@ def build_environment(
         ours["CLUSTERD_NODE_ID"] = node_id
     if request.watch:
         ours["CLUSTERD_WATCH"] = str(settings.watch / file_name(request.instance))
+    if request.argv[-1] == "stop":
+        ours["CLUSTERD_KILLED"] = str(killed_file(settings.watch, request.instance))
     if request.leased and settings.guard is not None:
         ours["CLUSTERD_GUARD"] = str(settings.guard)
     scratch = {"HA_RSCTMP": str(settings.scratch)}

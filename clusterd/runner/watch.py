@@ -17,14 +17,16 @@ from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Noticed
 from clusterd.netlink.addresses import address_key, interface_name, split_key
 from clusterd.netlink.route import format_ip
+from clusterd.ocf.process import is_hanging
 from clusterd.ocf.service import LOG_LIMIT
 from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
 
 _PIDS_MAX = 64
 """Processes watched per instance; any more are assumed to be its workers."""
-_FILE_MAX = 4096
-_ADDRESS, _LOG = ".address", ".log"
+_KILLED_MAX = 10_000
+_BYTES_PER_PID = 64
+_ADDRESS, _LOG, _KILLED = ".address", ".log", ".killed"
 _LOG_INTERVAL = 1.0
 
 
@@ -55,7 +57,7 @@ class ResourceWatcher:
         for file in sorted(self._directory.iterdir()):
             if file.suffix == _ADDRESS:
                 self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
-            elif file.suffix != _LOG:
+            elif file.suffix not in (_LOG, _KILLED):
                 self._refresh(unquote(file.name), "")
 
     def watch(self, instance: str, ip: str, nic: str) -> None:
@@ -76,7 +78,7 @@ class ResourceWatcher:
         """Stop watching an instance, because it is being stopped or restarted."""
         file = self._file(instance)
         file.unlink(missing_ok=True)
-        for suffix in (_ADDRESS, _LOG):
+        for suffix in (_ADDRESS, _LOG, _KILLED):
             file.with_suffix(suffix).unlink(missing_ok=True)
         watched = self._watched.pop(instance, None)
         if watched is None:
@@ -164,10 +166,21 @@ class _Watched:
         """The interface of a link-local address, if it is known."""
 
 
-def read_pids(file: Path) -> set[int]:
+def killed_file(directory: Path, instance: str) -> Path:
+    """Return the file in which a stop lists the killed processes that do no harm."""
+    return (directory / file_name(instance)).with_suffix(_KILLED)
+
+
+def harmless_pids(directory: Path, instance: str) -> set[int]:
+    """Return the processes that a stop has declared harmless, if they are killed."""
+    listed = read_pids(killed_file(directory, instance), _KILLED_MAX)
+    return set(filter(is_hanging, listed))
+
+
+def read_pids(file: Path, most: int = _PIDS_MAX) -> set[int]:
     """Return the pids that an agent wrote to its CLUSTERD_WATCH file."""
     text = ""
     with suppress(OSError), file.open(encoding="ascii", errors="replace") as f:
-        text = f.read(_FILE_MAX)
+        text = f.read(most * _BYTES_PER_PID)
     pids = [int(word) for word in text.split() if word.isascii() and word.isdigit()]
-    return {pid for pid in pids[:_PIDS_MAX] if 1 < pid < 1 << 22}
+    return {pid for pid in pids[:most] if 1 < pid < 1 << 22}

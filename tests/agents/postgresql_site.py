@@ -83,7 +83,7 @@ class Site:
             "psql", "-XAtq", *words, self.conninfo(node), timeout=timeout
         )
 
-    def run(self, node, action, timeout=TIMEOUT):
+    def run(self, node, action, timeout=TIMEOUT, **options):
         (state := self.directory / f"{node}-run").mkdir(exist_ok=True)
         return Resource(
             agent=AGENTS / "PostgreSQL",
@@ -91,7 +91,7 @@ class Site:
             parameters={**self.parameters, "datadir": str(self.data(node))},
             instance=self.directory.name,
             extra=self.cluster.surroundings(node),
-        ).run(action, interval=2 * (action == "monitor"), timeout=timeout)
+        ).run(action, interval=2 * (action == "monitor"), timeout=timeout, **options)
 
     def must(self, node, *actions):
         for action in actions:

@@ -77,6 +77,10 @@ def test_monitors_report_what_a_failover_or_a_restart_would_meet(site):
         "pending restart=shared_buffers",
     ]
 
+    assert site.run("n1", "validate-all", level=10).code == 0
+    site.parameters["bindir"] = "/missing"
+    assert "/missing" in site.run("n1", "validate-all", level=10).reason
+
 
 @pytest.mark.parametrize(
     "updated",
@@ -159,10 +163,14 @@ def test_primary_that_refuses_or_delays_its_clients_is_not_serving(site):
         site.await_warning("n1", f"{NOT_SERVING}new clients are refused")
     site.signal("n1", signal.SIGTERM, "SELECT")
 
-    site.signal("n1", signal.SIGSTOP, "walsender")
+    for each in ("n2", "n3"):
+        site.signal(each, signal.SIGSTOP, "walreceiver")
     with clients(site, "n1", "INSERT INTO t VALUES (1)"):
         site.await_warning("n1", f"{NOT_SERVING}commits wait for a replica")
-    site.signal("n1", signal.SIGCONT)
+    site.wait("the replica's failure", lambda: site.run("n2", "monitor").code == 1)
+    assert "its WAL receiver" in site.run("n2", "monitor").reason
+    for each in ("n2", "n3"):
+        site.signal(each, signal.SIGCONT)
 
     site.sql("n1", "ALTER DATABASE postgres SET default_transaction_read_only = on")
     assert "read_only" not in site.rehearse("n1")
@@ -190,6 +198,16 @@ def test_primary_whose_crash_recovery_lasts_leaves_the_role_to_a_replica(site):
 
 
 @pytest.mark.long
+def test_primary_whose_commits_wait_for_suspended_senders_fails_its_monitor(site):
+    site.signal("n1", signal.SIGSTOP, "walsender")
+
+    with clients(site, "n1", "INSERT INTO t VALUES (1)"):
+        await_failure(site)
+
+        assert "its WAL sender" in site.run("n1", "monitor").reason
+
+
+@pytest.mark.long
 def test_suspended_postmaster_fails_its_monitor(site):
     site.signal("n1", signal.SIGSTOP, "bin/postgres")
 
@@ -212,27 +230,36 @@ def test_error_in_the_log_of_the_collector_is_reported(site):
     assert "could not load" in started.reason
 
 
-@pytest.mark.long
-def test_primary_whose_wal_disk_hangs_fails_its_monitor(site):
-    image, disk = site.directory / "wal.img", site.directory / "wal"
-    site.must("n1", "demote")
+@pytest.mark.long_except("wal")
+@pytest.mark.parametrize("part", ["", "pg_wal"], ids=["all", "wal"])
+def test_primary_whose_disk_hangs_is_replaced_and_rejoins_later(site, part):
+    image, disk = site.directory / "disk.img", site.directory / "disk"
+    site.must("n1", "demote", "stop")
     script = """
-        truncate -s 100M "$1"; mkfs.ext4 -q "$1"; mkdir "$2"; mount -o loop "$1" "$2"
-        cp -a "$3"/. "$2"; rm -r "$3"; ln -s "$2" "$3"
+        truncate -s 400M "$1"; mkfs.ext4 -q "$1"; mkdir "$2"; mount -o loop "$1" "$2"
+        mv "$3" "$2/files"; ln -s "$2/files" "$3"
     """
-    words = (image, disk, site.data("n1") / "pg_wal")
+    words = (image, disk, site.data("n1") / part)
     subprocess.run(["sh", "-ec", script, "sh", *words], check=True)
-    try:
-        site.must("n1", "promote")
+    with contextlib.ExitStack() as stack:
+        stack.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
+        site.must("n1", "start", "promote")
         site.assert_complete()
         subprocess.run(["fsfreeze", "--freeze", disk], check=True)
-        with clients(site, "n1", "INSERT INTO t VALUES (1)"):
+        try:
+            stack.enter_context(clients(site, "n1", "INSERT INTO t VALUES (1)"))
             await_failure(site)
-            assert "commits wait for the disk" in site.run("n1", "monitor").reason
-    finally:
-        subprocess.run(["fsfreeze", "--unfreeze", disk], check=False)
-        site.crash("n1")
-        subprocess.run(["umount", disk], check=True)
+            if part:  # Otherwise the monitor's query may hang too.
+                assert "commits wait for the disk" in site.run("n1", "monitor").reason
+
+            site.must("n1", "demote", "stop", "start")
+            site.must("n2", "promote")
+
+            site.write()
+            site.await_warning("n1", "does not respond")
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", disk], check=True)
+        site.assert_complete()
 
 
 def test_data_directory_is_found_in_an_included_file(bindir):

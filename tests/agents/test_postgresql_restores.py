@@ -264,7 +264,7 @@ def test_replica_ignores_an_inherited_recovery_target(bindir):
         assert site.kept("n2") == []
 
 
-@pytest.mark.long
+@pytest.mark.long_except("False")
 @pytest.mark.parametrize("is_archived", [False, True])
 def test_failed_promotion_leaves_no_gap_in_the_archive(archiving, is_archived):
     site, archive = archiving, archiving.directory / "archive"
@@ -286,7 +286,6 @@ def test_failed_promotion_leaves_no_gap_in_the_archive(archiving, is_archived):
     site.assert_complete()
 
 
-@pytest.mark.long
 def test_server_that_cannot_start_is_not_copied_over(pair):
     pair.settle()
     pair.configure("n1", "shared_preload_libraries = 'nosuch'")

@@ -7,7 +7,12 @@ import tempfile
 from pathlib import Path
 
 from scripts.lab.host import LabError
-from tests.lab.databases.faults import FAULTS, GALERA_FAULTS, POSTGRESQL_FAULTS
+from tests.lab.databases.faults import (
+    FAULTS,
+    GALERA_FAULTS,
+    POSTGRESQL_FAULTS,
+    SICK_PRIMARY_FAULTS,
+)
 from tests.lab.databases.howto_kinds import GALERA, HEARTBEAT_REDIS, REDIS
 from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import MANAGERS
@@ -18,7 +23,7 @@ ALL_KINDS = KINDS | {
     "redis": REDIS,
     "heartbeat-redis": HEARTBEAT_REDIS,
 }
-ALL_FAULTS = FAULTS | GALERA_FAULTS | POSTGRESQL_FAULTS
+ALL_FAULTS = FAULTS | GALERA_FAULTS | POSTGRESQL_FAULTS | SICK_PRIMARY_FAULTS
 OWN_FAULTS = {
     "galera": GALERA_FAULTS,
     "postgresql": POSTGRESQL_FAULTS,
@@ -35,10 +40,17 @@ def main(arguments: list[str]) -> None:
         "--faults", nargs="+", choices=ALL_FAULTS, default=list(ALL_FAULTS)
     )
     parser.add_argument("--managers", nargs="+", choices=MANAGERS, default=["clusterd"])
+    parser.add_argument(
+        "--package",
+        type=Path,
+        help="Debian package to install instead of this checkout",
+    )
     options = parser.parse_args(arguments)
     for kind in options.only:
         for manager in options.managers:
             known = FAULTS | OWN_FAULTS.get(kind, {})
+            if (kind, manager) == ("postgresql", "clusterd"):
+                known |= SICK_PRIMARY_FAULTS
             # Patroni is compared with the built-in agent, which Pacemaker cannot run.
             if manager == ("pacemaker" if kind == "postgresql" else "patroni"):
                 continue
@@ -47,18 +59,20 @@ def main(arguments: list[str]) -> None:
             faults = (each for each in options.faults if each in known)
             left = [each for each in faults for _ in range(options.n)]
             while left:
-                _run(kind, manager, left)
+                _run(kind, manager, left, options.package)
 
 
-def _run(kind: str, manager: str, left: list[str]) -> None:
+def _run(kind: str, manager: str, left: list[str], package: Path | None) -> None:
     """Take faults from `left` until one leaves the cluster unusable."""
     directory = Path(tempfile.mkdtemp(prefix="clusterd-databases-"))
     label = f"{kind:14} {manager:10}"
-    with running_site(directory, ALL_KINDS[kind], MANAGERS[manager]()) as site:
+    with running_site(
+        directory, ALL_KINDS[kind], MANAGERS[manager](), package, can_hang=True
+    ) as site:
         while left:
             fault = left.pop(0)
             try:
-                ALL_FAULTS[fault](site)
+                noticed = ALL_FAULTS[fault](site)
                 site.repair()
                 outage, lost, manual = site.result()
             except (LabError, AssertionError) as error:
@@ -68,6 +82,8 @@ def _run(kind: str, manager: str, left: list[str]) -> None:
                 )
                 return
             figures = f"outage {outage:5.1f} s  lost {lost:4}  manual {manual}"
+            if noticed is not None:
+                figures += f"  reported after {noticed:4.1f} s"
             _print(f"{label} {fault:18} {figures}")
     shutil.rmtree(directory)
 

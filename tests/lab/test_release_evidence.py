@@ -527,6 +527,16 @@ def test_stop_that_leaves_a_process_fails_until_it_is_killed(any_node, name):
     assert not any_node.has_stop_record(name)
 
 
+def test_process_that_still_runs_fails_the_stop_although_it_is_reported(node, name):
+    pid = f"/run/{name}"
+    node.script(name, "start", f"setsid sleep 1031 & echo $! >{pid}")
+
+    stop = node.stop(name, f"cp {pid} $CLUSTERD_KILLED")
+
+    assert (stop.status, len(stop.leftovers)) == (1, 1)
+    assert node.stop(name, forced=True).status == 0
+
+
 def test_stop_of_an_exclusive_resource_without_a_lease_is_checked(node, name):
     frozen = {"leased": False, "release": ""}
     node.script(name, "start", "setsid sleep 1010 &", fields=frozen)

@@ -55,7 +55,11 @@ def check_server(
         failures = 1 if lack and is_primary else failures  # It has crashed.
     else:
         instance.remember("unusable", "")
-        found = _judge_writes(instance, status, lack) if is_primary else None
+        found = (
+            _judge_writes(instance, status, lack)
+            if is_primary
+            else _judge_receiver(instance, status)
+        )
         warnings.extend(_outages(instance, status) if is_primary else ())
     if found is not None and is_primary:
         if status is not None or instance.duration_of("unusable", "") > _OUTAGE_SECONDS:
@@ -74,8 +78,7 @@ def check_server(
 
 def _query_timeout(instance: Instance) -> float:
     process = running_server(instance.call)
-    state = read_text(f"/proc/{process.pid}/status") if process else ""
-    return _SUSPENDED_SECONDS if "\nState:\tT" in state else 0.0
+    return _SUSPENDED_SECONDS if process and _is_suspended(process.pid) else 0.0
 
 
 def _judge_refusal(
@@ -107,17 +110,44 @@ def _judge_writes(
         and status.is_writing
     ):
         return _Finding("commits wait for the disk, which has finished no write of WAL")
+    if _has_late_commit(instance, status) and (
+        text := _suspension("WAL sender", *(each.pid for each in status.senders))
+    ):
+        return _Finding(f"commits wait, and {text}")
     # Without a replica it still serves reads, and nothing could replace it.
     return (
         _Finding(lack, is_fatal=True) if lack and status.streaming(instance) else None
     )
 
 
+def _judge_receiver(instance: Instance, status: ServerStatus) -> _Finding | None:
+    """Tell why a replica acknowledges nothing, if a restart helps."""
+    text = _suspension("WAL receiver", status.receiver)
+    is_late = instance.duration_of("suspended", text) > _OUTAGE_SECONDS
+    return _Finding(text) if text and is_late else None
+
+
+def _suspension(what: str, *pids: int | None) -> str:
+    """Describe the first of these processes that a signal has stopped, if any."""
+    pid = next((each for each in pids if each and _is_suspended(each)), None)
+    return f"its {what}, process {pid}, is suspended by a signal" if pid else ""
+
+
+def _is_suspended(pid: int) -> bool:
+    return "\nState:\tT" in read_text(f"/proc/{pid}/status")
+
+
+def _has_late_commit(instance: Instance, status: ServerStatus) -> bool:
+    """Tell whether a commit has waited too long for a replica that is connected."""
+    waiter = status.oldest_waiter
+    is_late = instance.duration_of("waiter", str(waiter)) > _OUTAGE_SECONDS
+    return bool(waiter and is_late and status.streaming(instance))
+
+
 def _outages(instance: Instance, status: ServerStatus) -> Iterator[str]:
     """Yield what keeps the primary's clients from working, whichever server it is."""
-    settings, waiter = status.settings, status.oldest_waiter
-    is_late = instance.duration_of("waiter", str(waiter)) > _OUTAGE_SECONDS
-    if waiter and is_late and status.streaming(instance):
+    settings = status.settings
+    if _has_late_commit(instance, status):
         yield f"{NOT_SERVING}commits wait for a replica that is connected, but too slow"
     reserved = (
         int(v) for k, v in settings.items() if k.endswith("reserved_connections")

@@ -19,7 +19,7 @@ from clusterd.builtin_agents.postgresql.wal import (
 )
 from clusterd.ocf.faults import AgentFault, BadArguments, Failed, NotInstalled
 from clusterd.ocf.launch import owner
-from clusterd.ocf.process import Process, identify, read_text
+from clusterd.ocf.process import Process, identify, is_hanging, pids, read_text
 from clusterd.ocf.which import SEARCH, find_program
 
 OLDEST_VERSION = 15
@@ -271,8 +271,22 @@ class Installation(NamedTuple):
         """Return the server processes that work in the data directory, oldest first.
 
         Each has its own session and overwrites its environment, so the SDK cannot find
-        them.
+        them. Those that were killed and only wait for a disk are left out.
         """
+        return [each for each in self._all_processes() if not is_hanging(each.pid)]
+
+    def hanging_processes(self) -> list[Process]:
+        """Return the others. They can acknowledge no commit."""
+        return [each for each in self._all_processes() if is_hanging(each.pid)]
+
+    def require_no_hanging_process(self) -> None:
+        """Raise Failed while a killed server may still finish a write to the data."""
+        if hanging := self.hanging_processes():
+            raise Failed(
+                f"the disk of {self.data} does not respond: {pids(hanging)} cannot exit"
+            )
+
+    def _all_processes(self) -> list[Process]:
         found = []
         for each in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):

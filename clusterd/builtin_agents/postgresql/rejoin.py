@@ -73,6 +73,7 @@ def main() -> NoReturn:
         options = Options(**json.loads(read_text(call.file("options"))))
         instance, upstream = Instance(call, options, files), None
         try:
+            files.require_no_hanging_process()
             record = read_record()
             upstream = _upstream_if_needed(instance, record)
             if upstream is not None:

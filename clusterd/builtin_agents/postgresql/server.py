@@ -29,10 +29,19 @@ from clusterd.ocf.call import META, Call
 from clusterd.ocf.command import run_command
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.journal import log_info, log_warning
-from clusterd.ocf.process import Process, last_with, read_text, recall
+from clusterd.ocf.process import (
+    Process,
+    forget,
+    identify,
+    is_hanging,
+    last_with,
+    pids,
+    read_text,
+    recall,
+)
 from clusterd.ocf.safe_files import open_file, replace_file
 from clusterd.ocf.service import Service
-from clusterd.ocf.termination import kill_all, resume, send_signal
+from clusterd.ocf.termination import kill_parent, resume, send_signal, wait_for_exit
 
 _PASSED_ON = (
     *("OCF_RESOURCE_INSTANCE", f"{META}on_node"),
@@ -42,6 +51,8 @@ _SENDER_SECONDS, _ARCHIVER_SECONDS = 2.0, 8.0
 """How long a shutdown waits for slow replicas, and then for the WAL archiver."""
 _SICK_SECONDS = 1.0
 """How long a failed primary gets for a clean shutdown, which would save a rewind."""
+_DISK_SECONDS = 3.0
+"""How long a killed process may wait for its disk before the stop continues."""
 
 
 def save_parameters(instance: Instance) -> None:
@@ -112,6 +123,10 @@ def require_stopped(files: Installation) -> None:
     """Raise Failed if a server uses the data; otherwise remove a stale pid file."""
     if files.processes():
         raise Failed("PostgreSQL was started outside the cluster")
+    files.require_no_hanging_process()
+    if (first := files.read("postmaster.pid").partition("\n")[0]).isdecimal():
+        # PostgreSQL takes a zombie for the owner of its lock files.
+        poll(lambda: last_with(int(first)) is None or identify(int(first)), 3.0)
     files.remove("postmaster.pid")
 
 
@@ -203,10 +218,24 @@ def stop_server(call: Call, files: Installation) -> None:
     for each in processes:
         if str(each.pid) == first:
             _shut_down(call, files, each)
-    kill_all(files.processes(), call)
-    service.stop(polite=(), kill_after=0.0)
-    if main is not None:  # PostgreSQL takes a zombie for the owner of its lock files.
-        poll(lambda: last_with(main.pid) is None, min(3.0, call.remaining() / 2))
+    _kill_remaining(call, files)
+    if main is not None and is_hanging(main.pid):
+        kill_parent(main, call)
+        forget(call)
+    else:
+        service.stop(polite=(), kill_after=0.0)
+
+
+def _kill_remaining(call: Call, files: Installation) -> None:
+    """Kill the server. A process that hangs on its disk must not delay a failover."""
+    while remaining := files.processes():
+        if not call.remaining(reserve=2.0):
+            raise Failed(f"{pids(remaining)} still running after SIGKILL")
+        log_warning(f"killing {pids(remaining)}")
+        for each in remaining:
+            with suppress(ProcessLookupError):
+                send_signal(each, "KILL")
+        wait_for_exit(remaining, min(_DISK_SECONDS, call.remaining(reserve=1.0)))
 
 
 def _shut_down(call: Call, files: Installation, postmaster: Process) -> None:

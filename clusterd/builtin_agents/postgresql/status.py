@@ -13,7 +13,7 @@ SELECT json_build_object(
     'is_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
     'receiver', (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'streaming'),
     'senders', (SELECT json_agg(json_build_array(application_name, state, sync_priority,
-            coalesce(flush_lsn - '0/0', 0), coalesce(replay_lsn - '0/0', 0)))
+            coalesce(flush_lsn - '0/0', 0), coalesce(replay_lsn - '0/0', 0), pid))
         FROM pg_stat_replication),
     'error', (SELECT min(concat(sourcefile, ':', sourceline, ': ', error))
         FROM pg_file_settings WHERE error !~ 'not be applied|without restarting'),
@@ -44,6 +44,7 @@ class Sender(NamedTuple):
     """Above 0 if its client may acknowledge commits."""
     flushed: int
     replayed: int
+    pid: int
 
 
 class ServerStatus(NamedTuple):

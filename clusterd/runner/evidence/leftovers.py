@@ -32,6 +32,7 @@ from clusterd.runner.evidence.storage import storage_mounts
 from clusterd.runner.evidence.store import PROCESS, STOP, STOPPED_CODES, printable
 from clusterd.runner.loop import Loop
 from clusterd.runner.settings import Settings
+from clusterd.runner.watch import harmless_pids
 
 EXIT_WAIT_MAX = 10.0
 """Seconds for which leftovers may outlast a successful stop. At most half of the stop's
@@ -352,6 +353,8 @@ class LeftoverCheck:
         if facts := unit_facts(request):
             for group in UnitLease(facts.name).cgroups(facts):
                 pids.update(cgroup_members(group))
+        if pids and self._footprint(request).explicit in ("", PROCESS):
+            pids -= harmless_pids(self._settings.watch, request.instance)
         monitors = self._killed_monitors.get(request.instance, ())
         for each in service_processes(pids):
             if each.group not in monitors:

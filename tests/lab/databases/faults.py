@@ -172,7 +172,69 @@ def backend_crashed(site):
     primary = site.primary()
     with _slow_crash_recovery(primary):
         shell(primary, "pkill -KILL -f '[p]ostgres: .*shop shop'")
+        noticed = site.await_failed()
         site.await_service()
+    return noticed
+
+
+def disk_hung(site):
+    """Freeze the primary's file system: whatever writes to it cannot be killed."""
+    primary = site.primary()
+    freeze = f"fsfreeze --{{}} /lab/pg/{primary.name}"
+    shell(primary, freeze.format("freeze"))
+    try:
+        noticed = site.await_failed()
+        site.await_service()
+    finally:
+        shell(primary, freeze.format("unfreeze"))
+    return noticed
+
+
+def senders_frozen(site):
+    return _freeze(site, [site.primary()], "walsender")
+
+
+def receivers_frozen(site):
+    return _freeze(site, site.others(site.primary()), "walreceiver")
+
+
+def _freeze(site, hosts, title):
+    for host in hosts:
+        shell(host, f"pkill -STOP -f '[p]ostgres: .*{title}'")
+    noticed = site.await_failed()
+    site.await_service()
+    return noticed
+
+
+def connections_full(site):
+    """Let idle clients take all connections, until the manager reports that."""
+    primary = site.primary()
+    client = "psql -h /run/postgresql -U postgres -c 'SELECT pg_sleep(300)'"
+    shell(
+        primary,
+        "cd /; for _ in $(seq 97); do"
+        f" runuser -u postgres -- {client} </dev/null >/dev/null 2>&1 & done; sleep 3",
+    )
+    shell(primary, "pkill -f '[p]ostgres: .*shop shop'")
+    noticed = site.await_failed()
+    shell(primary, "pkill -f '[p]ostgres: .*postgres postgres.*SELECT'")
+    site.await_service()
+    return noticed
+
+
+def read_only(site):
+    """Make the primary refuse writes, until the manager reports that."""
+    primary = site.primary()
+
+    def alter(words):
+        sql(primary, f"ALTER SYSTEM {words}")
+        sql(primary, "SELECT pg_reload_conf()")
+
+    alter("SET default_transaction_read_only = on")
+    noticed = site.await_failed()
+    alter("RESET default_transaction_read_only")
+    site.await_service()
+    return noticed
 
 
 @contextlib.contextmanager
@@ -209,7 +271,15 @@ POSTGRESQL_FAULTS = _by_name(
     lagging_replica,
     disk_full,
     disk_full_with_recovery,
-    backend_crashed,
     postmaster_frozen,
     quorum_lost,
 )
+SICK_PRIMARY_FAULTS = _by_name(
+    backend_crashed,
+    disk_hung,
+    senders_frozen,
+    receivers_frozen,
+    connections_full,
+    read_only,
+)
+"""For `clusterd:PostgreSQL`. Each returns the seconds until it was reported."""

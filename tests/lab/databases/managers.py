@@ -71,6 +71,10 @@ class Clusterd:
             shell(host, "clusterctl cleanup")
         return status["activity"] == "stable" and not kinds
 
+    def is_failed(self, host):
+        status = json.loads(shell(host, "clusterctl status -o json"))
+        return status["health"] == "FAILED"
+
     def describe(self, host):
         return shell(host, "clusterctl status -o wide; clusterctl history | tail -n 40")
 

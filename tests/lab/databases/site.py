@@ -31,6 +31,10 @@ cp -a /var/lib/postgresql/15/. /lab/pg/$(hostname)
 rm -r /var/lib/postgresql/15
 ln -s /lab/pg/$(hostname) /var/lib/postgresql/15
 """
+_EXT4 = """
+truncate -s 1400M "$1/image"; mkfs.ext4 -q -m 0 "$1/image"
+mount -o loop "$1/image" "$1"
+"""
 
 
 class Result(NamedTuple):
@@ -112,6 +116,15 @@ class Site:
                 break
             time.sleep(1.0)
         self.await_service()
+
+    def await_failed(self):
+        """Return the seconds until the manager reports an outage, or has ended it."""
+        since, host = time.monotonic(), self.hosts.hosts["n1"]
+        self._wait(
+            "the report",
+            lambda: self.manager.is_failed(host) or len(self._writes(since + 1.0)) > 0,
+        )
+        return time.monotonic() - since
 
     def await_whole(self):
         """Wait until all replicas follow the primary, and it could fail over."""
@@ -224,8 +237,11 @@ class Site:
 
 
 @contextlib.contextmanager
-def empty_site(directory, kind, manager, package=None):
-    """Boot the hosts with this checkout or a `package`; nothing is set up yet."""
+def empty_site(directory, kind, manager, package=None, *, can_hang=False):
+    """Boot the hosts with this checkout or a `package`; nothing is set up yet.
+
+    With `can_hang`, PostgreSQL's disk has a file system that a fault can freeze.
+    """
     packages = [*kind.packages, *manager.packages]
     is_postgresql = kind.protocol == "postgresql"
 
@@ -238,6 +254,8 @@ def empty_site(directory, kind, manager, package=None):
             call(
                 *rack.on_switch, "mount", "-t", "tmpfs", "-o", "size=1500m", "pg", disk
             )
+            if can_hang:
+                call(*rack.on_switch, "sh", "-ec", _EXT4, "sh", disk)
 
     with debian_hosts(directory, packages, kind.servers, prepare) as hosts:
         if is_postgresql:
@@ -249,10 +267,10 @@ def empty_site(directory, kind, manager, package=None):
 
 
 @contextlib.contextmanager
-def running_site(directory, kind, manager, package=None):
+def running_site(directory, kind, manager, package=None, *, can_hang=False):
     """Provide a database that replicates, and to which the client writes."""
     kind = manager.adapt(kind)
-    with empty_site(directory, kind, manager, package) as site:
+    with empty_site(directory, kind, manager, package, can_hang=can_hang) as site:
         for names, script in kind.setup:
             site.hosts.on_all(script, names)
         manager.start(site.hosts, kind.configuration)

@@ -186,6 +186,18 @@ def test_pgsqlms_fails_over_and_then_moves_to_the_agent_without_a_copy(tmp_path)
 
 
 @pytest.mark.long
+def test_hanging_disk_of_the_primary_needs_no_fence_device(tmp_path):
+    kind = KINDS["postgresql"]
+    with running_site(tmp_path, kind, Clusterd(), can_hang=True) as site:
+        primary = site.primary()
+
+        faults.disk_hung(site)
+
+        assert site.primary() is not primary
+        assert_whole(site)
+
+
+@pytest.mark.long
 def test_second_failover_and_a_raised_limit_need_no_operator(tmp_path):
     with running_site(tmp_path, KINDS["postgresql"], Clusterd()) as site:
         first = site.primary()

@@ -125,9 +125,13 @@ def require_stopped(files: Installation) -> None:
         raise Failed("PostgreSQL was started outside the cluster")
     files.require_no_hanging_process()
     if (first := files.read("postmaster.pid").partition("\n")[0]).isdecimal():
-        # PostgreSQL takes a zombie for the owner of its lock files.
-        poll(lambda: last_with(int(first)) is None or identify(int(first)), 3.0)
+        _await_reaping(int(first), 3.0)  # It may have outlived its stop by hanging.
     files.remove("postmaster.pid")
+
+
+def _await_reaping(pid: int, seconds: float) -> None:
+    """Wait while `pid` is a zombie, which PostgreSQL takes for its lock's owner."""
+    poll(lambda: last_with(pid) is None or identify(pid), seconds)
 
 
 def recover_from_crash(files: Installation) -> None:
@@ -222,8 +226,10 @@ def stop_server(call: Call, files: Installation) -> None:
     if main is not None and is_hanging(main.pid):
         kill_parent(main, call)
         forget(call)
-    else:
-        service.stop(polite=(), kill_after=0.0)
+        return
+    service.stop(polite=(), kill_after=0.0)
+    if main is not None:  # The socket's lock file remains if the data is replaced.
+        _await_reaping(main.pid, min(3.0, call.remaining() / 2))
 
 
 def _kill_remaining(call: Call, files: Installation) -> None:

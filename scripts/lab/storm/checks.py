@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from clusterd.model.drain import SERVICE_STOP
 from scripts.lab.storm import postgres
 from scripts.lab.storm.commands import Step
 from scripts.lab.storm.sightings import PROMOTED, Response, Views
@@ -43,23 +44,29 @@ class Expectation:
     is_clone: bool = False
 
 
+def _requested_at(state: Tree, path: str) -> object:
+    """Return a committed value, except a standby that a service stop has set."""
+    value = value_at(state, path)
+    return None if path.startswith("holds/") and value == SERVICE_STOP else value
+
+
 def has_changes(state: Tree, changes: Mapping[str, object]) -> bool:
     """Tell whether the committed state has all of these values."""
-    return all(value_at(state, path) == value for path, value in changes.items())
+    return all(_requested_at(state, path) == value for path, value in changes.items())
 
 
 def check_commit(
     before: Tree, now: Tree, changes: Mapping[str, object], *, is_acknowledged: bool
 ) -> list[str]:
     """Check that a change is committed wholly or, if unacknowledged, not at all."""
-    old = {path: value_at(before, path) for path in changes}
+    old = {path: _requested_at(before, path) for path in changes}
     if has_changes(now, changes) or (not is_acknowledged and has_changes(now, old)):
         return []
     kind = "acknowledged change is lost" if is_acknowledged else "change is partial"
     return [
         f"{kind}: {path} is {value_at(now, path)!r}, not {value!r}"
         for path, value in changes.items()
-        if value_at(now, path) != value
+        if _requested_at(now, path) != value
     ]
 
 

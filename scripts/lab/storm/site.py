@@ -18,6 +18,7 @@ import yaml
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
+from clusterd.model.drain import SERVICE_STOP
 from scripts.lab import power_switch
 from scripts.lab.address_observer import socket_in
 from scripts.lab.forming import form_on_rack
@@ -161,7 +162,7 @@ class Site:
         return {
             "version": config["version"],
             "config": yaml.load(config["text"], yaml.CSafeLoader),
-            "holds": {_hold_name(each): True for each in status["holds"]},
+            "holds": {_hold_name(e): _hold_value(e) for e in status["holds"]},
             "file": base64.b64decode(file["content"]).decode(),
             "attributes": attributes,
             "timing": status["timing"],
@@ -255,6 +256,10 @@ class Site:
 def _install_package(host: Host) -> None:
     host.await_boot()
     host.run("setsid", "--wait", "sh", "-ec", _INSTALL, timeout=300.0)
+
+
+def _hold_value(hold: Tree) -> object:
+    return SERVICE_STOP if hold["message"] == SERVICE_STOP else True
 
 
 def _hold_name(hold: Tree) -> str:

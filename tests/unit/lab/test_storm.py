@@ -382,3 +382,16 @@ def test_failed_stop_explains_only_the_fencing_request_for_its_node():
     assert lost("n3", "fencing requested: slow failed there") == []
     assert lost("n2", "fencing requested: slow failed there") == ["n2"]
     assert lost("n3", "heartbeat timeout") == ["n3"]
+
+
+@pytest.mark.parametrize(
+    ("requested", "found", "is_lost"),
+    [(None, "service stop", False), (None, True, True), (True, "service stop", True)],
+)
+def test_standby_of_a_service_stop_is_not_the_operators(requested, found, is_lost):
+    before, now = {"holds": {}}, {"holds": {"standby n2": found}}
+    changes = {"holds/standby n2": requested}
+
+    violations = checks.check_commit(before, now, changes, is_acknowledged=True)
+
+    assert bool(violations) == is_lost

@@ -78,7 +78,10 @@ def test_monitors_report_what_a_failover_or_a_restart_would_meet(site):
     ]
 
     assert site.run("n1", "validate-all", level=10).code == 0
-    site.parameters["bindir"] = "/missing"
+    members = site.parameters["members"]
+    site.parameters["members"] = members.replace("n3=127.0.0.1", "n3=no..name")
+    assert "known for no..name" in site.run("n1", "validate-all", level=10).reason
+    site.parameters |= {"members": members, "bindir": "/missing"}
     assert "/missing" in site.run("n1", "validate-all", level=10).reason
 
 

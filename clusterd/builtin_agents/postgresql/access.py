@@ -117,6 +117,17 @@ def update_rules(instance: Instance, path: str, *, resolves_all: bool) -> bool:
     return new != old
 
 
+def unknown_names(instance: Instance) -> list[str]:
+    """Return the peers' host names that do not resolve, unless the lookup times out."""
+    found, until = [], time.monotonic() + 3.0
+    for node in sorted(instance.peers):
+        name = instance.members[node].address
+        with suppress(TimeoutError):
+            if not resolve(name, PORT, until):
+                found.append(name)
+    return found
+
+
 def _rules(instance: Instance, node: str) -> list[str]:
     addresses: set[str] = set()
     with suppress(TimeoutError):

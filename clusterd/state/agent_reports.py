@@ -13,7 +13,7 @@ COLUMNS_MAX = 12
 RESOURCES_MAX = 64
 """Resources in one query."""
 _VALUE_MAX = 80
-_NOTE_MAX = 160
+_NOTE_MAX = 300
 _NAME = re.compile(r"[A-Za-z][A-Za-z0-9_ -]{0,23}")
 
 

@@ -189,10 +189,13 @@ def _move_promoted_role(
         if "outdated" not in override:
             if target not in last.outdated:  # Do not advise an override in vain.
                 _require_candidate(clone, target, state)
+            hint = "to promote it and lose those changes, add --override outdated"
+            if promoted:  # It can still get them.
+                hint = f"wait until it has caught up with {promoted[0]}; {hint}"
             raise not_safe(
                 f"{target} is {refusal.reason}: changes that were made on {last.node}"
                 " could be lost",
-                "to promote it and lose those changes, add --override outdated",
+                hint,
             )
         promoted = [each for each in promoted if each != target]
     elif target in promoted:

@@ -86,11 +86,15 @@ def resource_state(
 ) -> str:
     """Return the state to display: `down` if it is stopped but should run.
 
-    `top` is the group or clone that contains it.
+    A group is also `down` if it lacks a member that should run. `top` is the group or
+    clone that contains the resource.
     """
     top = top or resource
-    is_wanted = top["expected"] and top["state"] != "unmanaged"
-    return "down" if is_wanted and resource["state"] == "stopped" else resource["state"]
+    is_wanted = resource["expected"] and top["expected"] and top["state"] != "unmanaged"
+    is_idle = resource["state"] == "stopped" or (
+        resource["state"] == "partial" and not resource["running"]
+    )
+    return "down" if is_wanted and is_idle else resource["state"]
 
 
 def resource_detail(resource: ResourceDocument) -> str:

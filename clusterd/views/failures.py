@@ -65,7 +65,7 @@ def failed_starts(state: Replicated) -> dict[ResourceName, str]:
     return {
         top.name: text
         for name, text in failures.items()
-        if text and (top := top_of(name))
+        if text and (top := top_of(name)) and not _is_disabled(name, state)
     }
 
 

@@ -41,6 +41,7 @@ from clusterd.views.recoveries import (
     recoveries_of,
 )
 from clusterd.views.relations import prerequisites
+from clusterd.views.resources import is_disabled
 
 RETURN_LIMIT = 600.0
 """Seconds for which a node that was put in standby, or added, may be absent."""
@@ -335,8 +336,8 @@ class PlannedWork:
                 for member, history in self._histories(other)
                 if presence(history, member) is Presence.ACTIVE
             ]
-            is_clone = isinstance(other, Clone)
-            if len(active) < (1 if is_clone else len([*primitives_of(other)])):
+            enabled = sum(not is_disabled(each) for each in primitives_of(other))
+            if len(active) < (1 if isinstance(other, Clone) else max(1, enabled)):
                 yield self.progresses(other)
             elif (
                 isinstance(other, Clone)

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import dropwhile
 
 from clusterd.model.backoff import is_retryable
 from clusterd.model.configuration import NoQuorumPolicy
@@ -63,6 +64,7 @@ from clusterd.views.findings import finding_problems, own_finding_problems
 from clusterd.views.lease_end import observed_state, still_running
 from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
+from clusterd.views.outages import blocked_title, is_down, missing_subject
 from clusterd.views.pair import survivor_problems, tiebreaker_problems
 from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
@@ -77,7 +79,7 @@ from clusterd.views.protection import watchdog_problems
 from clusterd.views.recoveries import is_unusable_node
 from clusterd.views.rejoins import rejoin_problems
 from clusterd.views.relations import prerequisites
-from clusterd.views.resources import lacks_promoted, presence_by_node
+from clusterd.views.resources import is_disabled, lacks_promoted, presence_by_node
 from clusterd.views.self_reset import expected_resets, past_resets, self_reset_problems
 from clusterd.views.stops import ignored_stop_problems, mistake_hint, override_hint
 
@@ -123,7 +125,7 @@ def problems(
         *node_problems(state, local, work),
         *past_resets(state, work.now_wall),
         *restart_loops(state),
-        *_resources(shown, resources, failed, work),
+        *_resources(shown, resources, failed, work, local),
         *removed_problems(state),
         *ignored_stop_problems(state),
         *_refused_reloads(state),
@@ -344,22 +346,39 @@ def _resources(
     documents: list[ResourceDocument],
     failed: Failed,
     work: PlannedWork,
+    local: LocalView,
 ) -> Iterator[ProblemDocument]:
+    """Yield the problems of resources, first of those that are down."""
     by_name = {each["name"]: each for each in documents}
     short: dict[tuple[NodeName, ...], list[ProblemDocument]] = {}
     retried = failed_starts(state)
-    for resource in state.configuration.resources:
+    tops = state.configuration.resources
+    down = {
+        each.name
+        for each in tops
+        if is_down(each, by_name[each.name], state, retried, work.now_wall)
+    }
+    for resource in sorted(tops, key=lambda each: each.name not in down):
         document = by_name[resource.name]
         yield from _multiply_active(resource, state)
         if isinstance(resource, Clone) and lacks_promoted(resource, document, state):
             found = _not_promoted(resource, document, state, failed)
             yield marked(found, is_planned=work.awaits_promotion(resource))
-        if document["state"] == "unmanaged":
+        if document["state"] == "unmanaged" and resource.name not in down:
             if document["running"] < document["expected"]:
                 found = _down_in_maintenance(resource, document, state)
                 yield marked(found, is_planned=work.is_probed_again(resource))
         elif document["running"] < document["expected"]:
-            found = _not_running(resource, by_name, state, failed)
+            is_planned = resource.name not in retried and work.progresses(resource)
+            condition = _condition(
+                document,
+                has_failed=bool(_failures_of(resource, failed)),
+                is_retried=resource.name in retried,
+                is_planned=is_planned,
+            )
+            if condition == "down" and local.is_remote:  # It may run elsewhere.
+                condition = f"not running on {local.node}"
+            found = _not_running(resource, by_name, state, failed, condition)
             if resource.name in retried:  # Also while it is starting or stopping.
                 found["severity"] = "error"
                 found["cause"] = found["cause"] or retried[resource.name]
@@ -367,15 +386,14 @@ def _resources(
                 text = f"fence device {resource.name} is not monitored"
                 cause = "no node can run it at present; it is still used for fencing"
                 found |= {"severity": "warning", "text": text, "cause": cause}
-            if resource.name not in retried and work.progresses(resource):
+            if is_planned:
                 yield marked(found, is_planned=True)
             elif found["kind"] == "resource-hosts-offline" and document["running"]:
                 short.setdefault(_offline_hosts(resource, state), []).append(found)
             else:
                 yield found
-        elif document["state"] == "blocked":
-            name, nodes = resource.name, abbreviate(document["nodes"])
-            text = f"{name} is blocked on {nodes or 'a node'}"
+        elif _has_blocked_part(document):
+            name, text = resource.name, blocked_title(resource, state)
             kind, cause = _cause(resource, state, failed)
             if kind != "resource-on-lost-node":
                 kind = "resource-failed"
@@ -383,6 +401,10 @@ def _resources(
             yield problem(kind, "error", name, text, cause, hint)
     for alike in short.values():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike)
+
+
+def _has_blocked_part(document: ResourceDocument) -> bool:
+    return any(each["state"] == "blocked" for each in (document, *document["members"]))
 
 
 def _on(found: ProblemDocument, results: Sequence[OperationResult]) -> ProblemDocument:
@@ -464,21 +486,35 @@ def _merge_clone_problems(alike: list[ProblemDocument]) -> ProblemDocument:
     return {**alike[0], "severity": "error", "text": text, "resources": names}
 
 
+def _condition(
+    document: ResourceDocument, *, has_failed: bool, is_retried: bool, is_planned: bool
+) -> str:
+    """Return the end of the title for a resource that is not running."""
+    word = document["state"]
+    if word not in ("starting", "stopping") or is_retried:
+        return "not running yet" if is_planned else "down"
+    return "being restarted after a failure" if has_failed and not is_planned else word
+
+
 def _not_running(
     resource: Resource,
     documents: Mapping[str, ResourceDocument],
     state: Replicated,
     failed: Failed,
+    condition: str,
 ) -> ProblemDocument:
     document = documents[resource.name]
     word = document["state"]
     share = f"{document['running']} of {document['expected']} instances"
-    text = f"{resource.name} {word}"
-    if isinstance(resource, Clone):
-        text = f"{resource.name}: {share} running"
+    text = f"{resource.name}: {share} running"
+    if word == "blocked":
+        text = blocked_title(resource, state)
+    elif subject := missing_subject(resource, state):
+        text = f"{subject} {condition}"
     kind, cause = _cause(resource, state, failed)
     needed = dict.fromkeys(prerequisites(state.configuration).get(resource.name, ()))
     blockers = [each for each in needed if not documents[each]["nodes"]]
+    blockers += _disabled_predecessors(resource)
     if blockers and kind == "resource-not-running":
         verb = "is" if len(blockers) == 1 else "are"
         blocked = f"it needs {abbreviate(blockers)}, which {verb} not running"
@@ -488,6 +524,15 @@ def _not_running(
         hint = _failure_hint(resource, state, failed)
     severity: Severity = "warning" if word in ("starting", "stopping") else "error"
     return problem(kind, severity, resource.name, text, cause, hint)
+
+
+def _disabled_predecessors(resource: Resource) -> list[ResourceName]:
+    """Return the disabled members of a group that keep a later member from starting."""
+    group = resource.child if isinstance(resource, Clone) else resource
+    if not isinstance(group, Group) or not (group.ordered or group.collocated):
+        return []
+    rest = dropwhile(is_disabled, reversed(group.members))
+    return [each.name for each in reversed([*rest]) if is_disabled(each)]
 
 
 def _failure_hint(resource: Resource, state: Replicated, failed: Failed) -> str:
@@ -574,8 +619,7 @@ def _cause(
     if not isinstance(resource, Clone) and all(bans.covers(e.name) for e in hosts):
         text = "a required check, a constraint or a ban excludes every online node"
         return "resource-not-running", text
-    text = "a group member is not running" if isinstance(resource, Group) else ""
-    return "resource-not-running", text
+    return "resource-not-running", ""
 
 
 def _failures_of(resource: Resource, failed: Failed) -> list[Failure]:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from clusterd.model.exclusive import is_unleased, own_release, release_of
+from clusterd.model.held_settings import covering_hold
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
@@ -14,6 +15,7 @@ from clusterd.model.resource import (
     Primitive,
     Release,
     Resource,
+    Role,
     names_within,
     primitives_of,
 )
@@ -23,7 +25,7 @@ from clusterd.state.bans import Bans
 from clusterd.state.documents import ReleaseName, ResourceDocument, ResourceStateName
 from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.hosts import hosts_of
-from clusterd.state.name_lists import LISTED_IN_FULL
+from clusterd.state.name_lists import LISTED_IN_FULL, abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import (
     Presence,
@@ -84,6 +86,8 @@ def resource_document(resource: Resource, state: Replicated) -> ResourceDocument
     """Return the status document of one top-level resource."""
     document = _observed(resource, state)
     stopped, unmanaged = why_stopped(resource, state), why_unmanaged(resource, state)
+    if not stopped and all(map(is_disabled, primitives_of(resource))):
+        stopped = _disabled_note(resource, state)
     if stopped:
         document["expected"] = 0
         if document["state"] == "partial":
@@ -93,6 +97,23 @@ def resource_document(resource: Resource, state: Replicated) -> ResourceDocument
         document["state"] = "unmanaged"
     document["note"] = unmanaged or _note(resource, document, stopped, state)
     return document
+
+
+def is_disabled(primitive: Primitive) -> bool:
+    """Tell whether a primitive has the target role `stopped` itself."""
+    return primitive.meta.target_role is Role.STOPPED
+
+
+def _disabled_note(resource: Resource, state: Replicated) -> str:
+    """Name the disabled primitives in a group or clone; empty if there are none."""
+    names = [each.name for each in primitives_of(resource) if is_disabled(each)]
+    if not names:
+        return ""
+    holds = state.status.holds
+    hold = covering_hold(state.configuration, holds, HoldKind.STOP, names[0])
+    return (
+        f"{abbreviate(names)} {f'stopped{attribution(hold)}' if hold else 'disabled'}"
+    )
 
 
 def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
@@ -139,7 +160,7 @@ class _Describer:
             "state": _primitive_state([each.presence for each in seen]),
             "role": "",
             "nodes": [each.node for each in active],
-            "expected": 1,
+            "expected": int(not is_disabled(self._primitive)),
             "running": min(1, len(active)),
             "address": self._address(active),
             "since_wall": max(since) if since else None,
@@ -159,8 +180,12 @@ class _Describer:
 
 
 def _group(group: Group, members: list[ResourceDocument]) -> ResourceDocument:
-    """Describe a group, or one instance of a cloned group."""
-    complete = all(each["state"] == "started" for each in members)
+    """Describe a group, or one instance of a cloned group.
+
+    It counts as running without the members that are disabled.
+    """
+    needed = [e for e in members if e["expected"] or e["state"] == "blocked"] or members
+    complete = all(each["state"] == "started" for each in needed)
     nodes = [n for each in members for n in each["nodes"]]
     return {
         "name": group.name,
@@ -207,14 +232,17 @@ def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
         if clone.copies
         else _anonymous_instances(clone, allowed, state)
     )
-    started = [each for each in copies if each["state"] == "started"]
+    started = [each for each in copies if _serves(each)]
+    states: list[ResourceStateName] = [
+        "started" if _serves(each) else each["state"] for each in copies
+    ]
     expected = _expected_instances(clone, len(allowed))
     first = next(primitives_of(clone))
     return {
         "name": clone.name,
         "kind": "clone",
         "agent": str(first.agent) if isinstance(clone.child, Primitive) else "",
-        "state": _clone_state([each["state"] for each in copies], expected),
+        "state": _clone_state(states, expected),
         "role": "",
         "nodes": [n for each in started for n in each["nodes"]],
         "expected": expected,
@@ -227,12 +255,19 @@ def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
     }
 
 
+def _serves(instance: ResourceDocument) -> bool:
+    if instance["kind"] == "group":
+        return bool(instance["running"])
+    return instance["state"] == "started"
+
+
 def _anonymous_instances(
     clone: Clone, allowed: set[NodeName], state: Replicated
 ) -> list[ResourceDocument]:
     """Describe the instances of an anonymous clone, one per node."""
     child, documents = clone.child, []
-    describers = [_Describer(each, state) for each in primitives_of(clone)]
+    primitives = [*primitives_of(clone)]
+    describers = [_Describer(each, state) for each in primitives]
     hosts = [
         each
         for each in hosts_of(state, clone.name)
@@ -242,8 +277,11 @@ def _anonymous_instances(
         parts = [each.on(member) for each in describers]
         document = _group(child, parts) if isinstance(child, Group) else parts[0]
         document["name"], node = name, member.name
-        if clone.promotable and document["state"] == "started":
-            histories = (state.status.of(node, e.name) for e in primitives_of(clone))
+        if clone.promotable and _serves(document):
+            active = (
+                e for e, part in zip(primitives, parts, strict=True) if part["nodes"]
+            )
+            histories = (state.status.of(node, each.name) for each in active)
             promoted = all(map(is_promoted, histories))
             document["role"] = "promoted" if promoted else "unpromoted"
         documents.append(document)
@@ -409,7 +447,8 @@ def _note(
     ]
     if len(held) > LISTED_IN_FULL:
         return f"{len(held)} bans or pins"
-    return "; ".join(held) or _moved_note(resource, document, state)
+    notes = filter(None, (_disabled_note(resource, state), *held))
+    return "; ".join(notes) or _moved_note(resource, document, state)
 
 
 def _moved_note(

@@ -5,14 +5,13 @@ it is.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 
 from clusterd.model.held_settings import ending_command
 from clusterd.model.history import HistoryEntry
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Resource, is_fence_device
+from clusterd.model.names import NodeName
 from clusterd.model.status import (
     Hold,
     HoldKind,
@@ -48,6 +47,7 @@ from clusterd.views.load_balancers import (
     drain_documents,
     has_pool_outage,
 )
+from clusterd.views.outages import is_down
 from clusterd.views.pair import (
     holder_waits,
     takeover_waits,
@@ -59,7 +59,7 @@ from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.provider_token import provider_token_problems
 from clusterd.views.remote_status import as_remote_status, own_part
-from clusterd.views.resources import lacks_promoted, resource_document
+from clusterd.views.resources import resource_document
 from clusterd.views.secrets import (
     behind_problems,
     difference_problems,
@@ -213,7 +213,11 @@ def _health(
     retried = failed_starts(state)
     steps = {each["what"] for each in found if _is_step(each)}
     steps -= {e["what"] for e in found if "planned" not in e and e["kind"] in _OUTAGES}
-    if any(_is_down(r, e, state, retried) for r, e in pairs if r.name not in steps):
+    if any(
+        is_down(resource, document, state, retried, work.now_wall)
+        for resource, document in pairs
+        if resource.name not in steps
+    ):
         return "FAILED"
     kinds = {each["kind"] for each in found if "planned" not in each}
     if "resource-commits-blocked" in kinds or has_pool_outage(state, resources, work):
@@ -221,28 +225,6 @@ def _health(
     if any(map(is_outage, found)):
         return "FAILED"
     return "DEGRADED" if found else "OK"
-
-
-def _is_down(
-    resource: Resource,
-    document: ResourceDocument,
-    state: Replicated,
-    retried: Collection[ResourceName],
-) -> bool:
-    """Tell whether a managed resource that should run provides no service.
-
-    A partly running group does not count. Nor does a primitive or group that is
-    starting or stopping, unless it is in `retried`: its latest start failed.
-    """
-    if document["state"] == "unmanaged" or not document["expected"]:
-        return False
-    if is_fence_device(resource):
-        return False  # Any node can use it; running it only monitors it.
-    if document["running"]:
-        return lacks_promoted(resource, document, state)
-    is_idle = document["state"] in ("stopped", "failed", "blocked")
-    is_retry = resource.name in retried and not document["nodes"]
-    return is_idle or is_retry or document["kind"] == "clone"
 
 
 def is_recovering(replicated: Replicated, local: LocalView) -> bool:

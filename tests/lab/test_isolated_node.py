@@ -272,7 +272,7 @@ def test_file_system_does_not_fail_over_until_its_node_returns(
     node.cut_off()
     cluster.wait(
         "data waits",
-        lambda: "data stopped: it may still be" in cluster.ctl(other, "status").stdout,
+        lambda: "data is down: it may still be" in cluster.ctl(other, "status").stdout,
         TIMEOUT,
     )
     assert holder(cluster, "data", node) is None

@@ -196,7 +196,8 @@ class Trial:
             # are repeated, so there is no stable state to wait for.
             time.sleep(self._stop_timeout / 2)
             self._cluster.wait(
-                "the failed stop", lambda: "site-legacy blocked" in str(self._status())
+                "the failed stop",
+                lambda: "site-legacy is blocked" in str(self._status()),
             )
 
     def gap(self):

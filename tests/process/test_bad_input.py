@@ -182,7 +182,7 @@ def test_failed_start_is_shown_in_status_with_reason(
 
     def is_shown() -> bool:  # The start is retried, so each status may differ.
         seen.append(node.must("status").stdout)
-        return expected in seen[-1] and "bad stopped: start failed on n1" in seen[-1]
+        return expected in seen[-1] and "bad is down: start failed on n1" in seen[-1]
 
     node.wait("the failure", is_shown)
 

@@ -122,10 +122,9 @@ async def _overview(page: PageContext) -> Content:
         "resource_counts": matrix.count_states(
             map(resource_state, status["resources"])
         ),
-        # A clone serves with some of its instances; a group needs all members.
+        # A clone serves with some instances, and a group without disabled members.
         "running": sum(
-            e["state"] == "started"
-            or (e["state"] == "partial" and e["kind"] != "group")
+            e["state"] == "started" or (e["state"] == "partial" and e["running"] > 0)
             for e in status["resources"]
         ),
         "risks": [each for each in status.get("protection", ()) if may_run_twice(each)],

@@ -239,4 +239,4 @@ def test_stopped_resource_names_what_blocks_it(constraint: str, cause: str) -> N
 
     banned = "a required check, a constraint or a ban excludes every online node"
     expected = f"{cause}; {banned}" if cause else banned
-    assert dict(_problems(backend))["vip stopped"] == expected
+    assert dict(_problems(backend))["vip is down"] == expected

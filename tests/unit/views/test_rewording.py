@@ -166,12 +166,12 @@ def test_reworded_messages_give_the_same_outcomes(monkeypatch):
     assert all(e["next"].startswith("note: ") for e in status_of(backend)["problems"])
     assert history_of(backend)[-1]["text"].startswith("note: ")
     assert expected["codes"] == [1, 1, 0]
-    assert (expected["health"], expected["rollout"]) == (("DEGRADED", 1), True)
+    assert (expected["health"], expected["rollout"]) == (("FAILED", 2), True)
     assert expected["failed starts"] >= {"data"}
     assert expected["problems"] == [
         ("node-down", "error", "node n3", None),
-        ("resource-not-running", "error", "webs", None),
         ("resource-failed", "error", "data", None),
+        ("resource-not-running", "error", "webs", None),
         ("resource-hosts-offline", "error", "apps", ["apps", "caches"]),
         ("rollout-halted", "error", "webs", None),
     ]

@@ -112,7 +112,10 @@ def resource_detail(resource: ResourceDocument) -> str:
 
 
 def proxy_notes(document: LoadBalancerSummary) -> Iterator[str]:
-    """Yield warnings about a load balancer's proxies."""
+    """Yield the problems of a load balancer, and warnings about its proxies."""
+    for found in document.get("problems", ()):
+        text = ": ".join(filter(None, (found["text"], found["cause"])))
+        yield "; ".join(filter(None, (text, found["next"])))
     if document["last_known"]:
         yield (
             "this node has no quorum; which servers are drained and where"

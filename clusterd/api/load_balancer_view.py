@@ -23,6 +23,7 @@ from clusterd.state.load_balancers.documents import (
     PoolServerDocument,
     ProxyDocument,
     TrafficDocument,
+    has_error,
     is_failing,
 )
 from clusterd.state.load_balancers.followed import (
@@ -33,6 +34,7 @@ from clusterd.state.load_balancers.followed import (
 from clusterd.state.load_balancers.servers import PoolServer, can_serve, iter_servers
 from clusterd.state.load_balancers.writers import with_overdue_report
 from clusterd.state.replicated import Replicated
+from clusterd.views.load_balancers import client_problems
 
 _Rows = Mapping[tuple[str, str], ProxyRow]
 _HEALTH: Mapping[str, MemberHealth] = {
@@ -51,6 +53,7 @@ def balancer_document(
     state: Replicated,
     balancer: LoadBalancer,
     statistics: Mapping[NodeName, ProxyStatistics],
+    now_wall: float,
     *,
     has_quorum: bool = True,
 ) -> LoadBalancerDocument:
@@ -107,6 +110,17 @@ def balancer_document(
     ):
         tree = stored_tree(record)
         document["api_name"], document["api_names"] = tree.root["name"], tree.names()
+    if problems := client_problems(state, balancer, now_wall):
+        document["problems"] = [
+            {
+                "kind": each["kind"],
+                "severity": each["severity"],
+                "text": each["text"],
+                "cause": each["cause"],
+                "next": each["next"],
+            }
+            for each in problems
+        ]
     return {**document, "state": _state_name(state, document)}
 
 
@@ -153,6 +167,7 @@ def _state_name(state: Replicated, document: LoadBalancerDocument) -> BalancerSt
         return "down"
     is_impaired = (
         not all(served)
+        or has_error(document)
         or _lacks_instance(state, document["pools"])
         or any(
             is_failing(pool, each)

@@ -1,15 +1,15 @@
 """Check the new value of a secret against the load balancers and resources using it."""
 
-from datetime import UTC, datetime
-
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, not_safe, usage_error
 from clusterd.api.proxy_checks import check_secret_value
 from clusterd.balancing.config_file import secret_uses
 from clusterd.model.inheritance import possible_params
 from clusterd.model.secrets import secret_references
+from clusterd.model.validity import Validity
 from clusterd.net.errors import CertificateError
 from clusterd.state.name_lists import abbreviate
+from clusterd.views.expiry import format_utc
 
 
 async def check_secret(
@@ -62,7 +62,7 @@ async def check_secret(
         warnings += reasons
         if not is_loadable:
             warnings.append(f"no node could check secret {name} with HAProxy")
-        if problem := _validity_problem(*validity, context.backend.now_wall()):
+        if problem := _validity_problem(validity, context.backend.now_wall()):
             noun = "revocation list" if kind == "crl" else "certificate"
             warnings.append(f"the {noun} in secret {name} {problem}")
     return list(dict.fromkeys(warnings))
@@ -77,13 +77,10 @@ def _unusable(where: str, name: str, why: str, kind: str) -> RequestRefusedError
     )
 
 
-def _validity_problem(begins_wall: float, expires_wall: float, now_wall: float) -> str:
-    if expires_wall < now_wall:
-        return f"expired at {_format_time(expires_wall)}"
-    if begins_wall > now_wall:
-        return f"is not valid until {_format_time(begins_wall)}"
+def _validity_problem(validity: Validity, now_wall: float) -> str:
+    if validity.expires_wall < now_wall:
+        which = "has an issuer that " if validity.ends_with_issuer else ""
+        return f"{which}expired at {format_utc(validity.expires_wall)}"
+    if validity.begins_wall > now_wall:
+        return f"is not valid until {format_utc(validity.begins_wall)}"
     return ""
-
-
-def _format_time(wall: float) -> str:
-    return f"{datetime.fromtimestamp(wall, UTC):%Y-%m-%d %H:%M} UTC"

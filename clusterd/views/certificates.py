@@ -94,8 +94,15 @@ def user_state(user: User, now_wall: float) -> UserState:
     left, lifetime = user.expires_wall - now_wall, user.expires_wall - user.since_wall
     if left <= 0:
         return "expired"
-    is_soon = left <= min(CERTIFICATE_DAYS * _DAY, lifetime / 4)
-    return "expiring" if is_soon else "valid"
+    return "expiring" if is_expiring(left, lifetime, CERTIFICATE_DAYS) else "valid"
+
+
+def is_expiring(left: float, lifetime: float, days: int) -> bool:
+    """Tell whether at most `days` and at most a quarter of the lifetime are left.
+
+    `left` and `lifetime` are in seconds.
+    """
+    return left <= min(days * _DAY, lifetime / 4)
 
 
 def user_findings(

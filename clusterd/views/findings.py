@@ -5,7 +5,7 @@ from typing import cast
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ProblemDocument, ProblemKind
-from clusterd.state.findings import Finding, reported_findings
+from clusterd.state.findings import Finding, findings_by_source, reported_findings
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
@@ -26,6 +26,12 @@ def finding_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
 def own_finding_problems(local: LocalView) -> Iterator[ProblemDocument]:
     """Yield this node's findings while the rest of its status is only last known."""
     return _merged((local.node, e) for e in local.findings if local.is_last_known)
+
+
+def node_finding_problems(state: Replicated, node: NodeName) -> list[ProblemDocument]:
+    """Return the findings of one node that the log has."""
+    sources = findings_by_source(state, node).values()
+    return [*_merged((node, each) for found in sources for each in found)]
 
 
 def _merged(found: Iterable[tuple[NodeName, Finding]]) -> Iterator[ProblemDocument]:

@@ -13,6 +13,7 @@ from clusterd.state.bans import is_banned
 from clusterd.state.documents import (
     HealthCheckDocument,
     HealthDocument,
+    ProblemDocument,
     StatusDocument,
     Verdict,
 )
@@ -30,13 +31,13 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.state.vitals import CGROUP_HINT, Vitals, VitalsResponse
 from clusterd.views.certificates import (
-    CERTIFICATE_DAYS,
     ca_findings,
     node_findings,
     user_findings,
 )
 from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
+from clusterd.views.expiry import expiry_problems
 from clusterd.views.failures import restart_loops
 from clusterd.views.pair import (
     awaits_tiebreaker,
@@ -45,6 +46,7 @@ from clusterd.views.pair import (
 )
 from clusterd.views.protection import protection_documents
 from clusterd.views.protection_text import summaries
+from clusterd.views.provider_token import provider_token_problems
 from clusterd.views.secrets import behind_problems, difference_problems
 from clusterd.views.timing_advice import timing_advice
 
@@ -416,6 +418,12 @@ def _certificates(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Findi
             yield from node_findings(state, each.node, end, each.wall)
     yield from user_findings(state, "expiring", now)
     yield from user_findings(state, "expired", now)
+    for found in (*expiry_problems(state, now), *provider_token_problems(state, now)):
+        yield found["severity"], _described(found), found["next"]
+
+
+def _described(found: ProblemDocument) -> str:
+    return ": ".join(filter(None, (found["text"], found["cause"])))
 
 
 def _disk(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
@@ -485,7 +493,7 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ),
     ("fencing", "no resource needs a fence device to fail over", _fencing),
     ("versions", "every node runs the same clusterd version", _versions),
-    ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
+    ("certificates", "none has expired or expires soon", _certificates),
     ("disk", "enough free space for the Raft log", _disk),
     ("tasks", "no cgroup limits the number of processes and threads", _tasks),
     (

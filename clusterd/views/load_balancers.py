@@ -33,6 +33,8 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.load_balancers.writers import failing_servers
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.expiry import expiry_problems
+from clusterd.views.findings import node_finding_problems
 from clusterd.views.planned_work import PlannedWork, marked
 from clusterd.views.problem_document import problem
 
@@ -115,6 +117,22 @@ def balancer_problems(
                 is_new = _is_coming_up(state, known, pool, [server], None, work=work)
                 found.append(marked(_degraded(balancer, text), is_planned=is_new))
     return found
+
+
+def client_problems(
+    state: Replicated, balancer: LoadBalancer, now_wall: float
+) -> list[ProblemDocument]:
+    """Return the problems that affect clients, but that the proxy's statistics omit.
+
+    These are its certificates, and the findings of the node that has its address.
+    """
+    holder = address_holder(state, balancer, state.balancers[balancer.name])
+    names = {balancer.name, *(each.resource for each in balancer.addresses)}
+    own = [] if holder is None else node_finding_problems(state, holder)
+    return [
+        *expiry_problems(state, now_wall, balancer.name),
+        *(each for each in own if each["what"] in names),
+    ]
 
 
 def _is_coming_up(

@@ -39,6 +39,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
 from clusterd.views.certificates import certificate_problems
 from clusterd.views.degraded import is_outage
+from clusterd.views.expiry import expiry_problems, is_expiry_outage
 from clusterd.views.failures import failed_starts, failure_document, failures
 from clusterd.views.lease_end import observed_state
 from clusterd.views.legacy_text import entry_operation, entry_subjects
@@ -105,6 +106,7 @@ def _status_document(
         found += certificate_problems(
             replicated, local.node, local.certificates, now_wall
         )
+        found += expiry_problems(replicated, now_wall)
         found += provider_token_problems(replicated, now_wall)
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found += difference_problems(replicated)
@@ -222,7 +224,7 @@ def _health(
     kinds = {each["kind"] for each in found if "planned" not in each}
     if "resource-commits-blocked" in kinds or has_pool_outage(state, resources, work):
         return "FAILED"
-    if any(map(is_outage, found)):
+    if any(is_outage(each) or is_expiry_outage(state, each) for each in found):
         return "FAILED"
     return "DEGRADED" if found else "OK"
 

@@ -137,6 +137,7 @@ def test_expiring_certificate_is_degraded(
     assert secured.run("start").code == 0
     code, reason = checked(secured)
     assert (code, said in reason) == (190, True)
+    assert reason.startswith("not serving: ") == (days < 0)
     assert checked(secured, certificate_days="0") == (0, "")
     assert checked(secured, ca_file="", insecure="yes") == (0, "")
 

@@ -96,7 +96,8 @@ async def _describe(
             await asyncio.gather(*map(ask, nodes))
     live = context.backend.live()
     state = observed_state(state, live)
-    return balancer_document(state, balancer, found, has_quorum=live.has_quorum)
+    now = context.backend.now_wall()
+    return balancer_document(state, balancer, found, now, has_quorum=live.has_quorum)
 
 
 @methods.add("lb-render", PARAMETER_ROLE, is_isolated=True)

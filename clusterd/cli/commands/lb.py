@@ -39,6 +39,7 @@ from clusterd.state.load_balancers.documents import (
     LoadBalancerDocument,
     LoadBalancerSummary,
     ProxyConfigurationAnswer,
+    has_error,
 )
 
 STATISTICS_TIMEOUT = 6.0
@@ -151,8 +152,9 @@ def show(session: Session, name: str, pool: str | None, *, is_full: bool) -> int
     requests or TCP connections. For a `clusterd:HAProxy` resource, the servers are
     shown as each node sees them.
 
-    Exits with 2 if the load balancer is down or a pool or backend has no usable
-    server, and with 3 if that cannot be determined.
+    Exits with 2 if the load balancer is down, a pool or backend has no usable server,
+    or it has another error, such as an expired certificate. Exits with 3 if that
+    cannot be determined.
 
     Examples:
       clusterctl lb show web
@@ -184,7 +186,7 @@ def show(session: Session, name: str, pool: str | None, *, is_full: bool) -> int
     pools = [each["members"] for each in document["pools"] if each["used"]]
     is_served = all(any(each["usable"] for each in members) for members in pools)
     is_up = document["state"] in ("serving", "degraded")
-    return Exit.DONE if is_up and is_served else Exit.NO
+    return Exit.DONE if is_up and is_served and not has_error(document) else Exit.NO
 
 
 def _only_pool(document: LoadBalancerDocument, name: str) -> LoadBalancerDocument:

@@ -12,6 +12,7 @@ from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.host_observer import HostObserver
 from clusterd.daemon.membership.certificates import CertificateManager, watch_expiry
 from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
+from clusterd.daemon.monitoring.expiry import watch_service_certificates
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.peers.port_tests import PortTester
@@ -84,6 +85,7 @@ class Membership(ABC, Generic[E_co]):
             self._spawn(watch_tools(engine, paths))
             if not engine.identity.is_remote:
                 self._spawn(self._ports.run())
+                self._spawn(watch_service_certificates(engine, paths.secrets))
 
     @abstractmethod
     async def stop(self) -> None:

@@ -12,6 +12,7 @@ from prometheus_client.registry import Collector
 
 from clusterd.api.load_balancer_view import balancer_document
 from clusterd.daemon.monitoring.metrics import metric_family
+from clusterd.host.clock import wall_time
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.state.haproxy_reports import ProxyStatistics
 from clusterd.state.load_balancers.documents import (
@@ -70,7 +71,10 @@ async def proxy_metrics(
     with suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await asyncio.gather(*map(ask, found))
-    documents = [balancer_document(state, e, {node: found[e.name]}) for e in running]
+    now = wall_time()
+    documents = [
+        balancer_document(state, e, {node: found[e.name]}, now) for e in running
+    ]
     parts = []
     for family in _families(documents, node):
         samples, registry = family.samples, CollectorRegistry(auto_describe=False)

@@ -108,13 +108,24 @@ class BalancerAddressDocument(TypedDict):
     node: str | None
 
 
+class BalancerProblemDocument(TypedDict):
+    """A problem of a load balancer; the keys are those of a problem in `status`."""
+
+    kind: str
+    severity: Literal["error", "warning"]
+    text: str
+    cause: str
+    next: str
+
+
 class LoadBalancerSummary(TypedDict):
     """A declared load balancer, with health and traffic as node `seen_by` sees them.
 
     `version` is the configuration version that last changed it. `usable` counts the
     `members` that take new clients. With `last_known`, the answering node has no
     quorum, so modes and placement may be out of date. `api_name` is present if the
-    Octavia API owns it, and is its name there.
+    Octavia API owns it, and is its name there. `problems` are those of `status` that
+    its proxies do not see, such as an expired certificate or a closed port.
     """
 
     name: str
@@ -130,6 +141,7 @@ class LoadBalancerSummary(TypedDict):
     sessions: int
     proxies: list[ProxyDocument]
     api_name: NotRequired[str]
+    problems: NotRequired[list[BalancerProblemDocument]]
 
 
 class LoadBalancerDocument(LoadBalancerSummary):
@@ -141,6 +153,11 @@ class LoadBalancerDocument(LoadBalancerSummary):
     listeners: list[ListenerDocument]
     pools: list[PoolDocument]
     api_names: NotRequired[dict[str, str]]
+
+
+def has_error(document: LoadBalancerSummary) -> bool:
+    """Tell whether one of the `problems` of a load balancer is an error."""
+    return any(each["severity"] == "error" for each in document.get("problems", ()))
 
 
 class ProxyConfigurationAnswer(TypedDict):

@@ -161,7 +161,11 @@ def test_malformed_ports_are_refused(api, ports):
 def test_status_warns_before_and_after_the_token_expires(api):
     def warnings():
         found = api.call("status")["problems"]
-        return [each["text"] for each in found if each["kind"] == "provider-token"]
+        return [
+            f"{each['severity']}: {each['text']}"
+            for each in found
+            if each["kind"] == "provider-token"
+        ]
 
     def issue(scope, days):
         wall = api.backend.wall
@@ -185,8 +189,9 @@ def test_status_warns_before_and_after_the_token_expires(api):
 
     api.backend.wall += 77 * 86_400
     assert "expires within 14 days" in warnings()[0]
+    assert warnings()[0].startswith("warning: ")
     api.backend.wall += 14 * 86_400
-    assert "no valid token" in warnings()[0]
+    assert "error: the Octavia provider has no valid token" in warnings()[0]
     issue(TokenScope.LOAD_BALANCERS, 90)
     assert warnings() == []
 

@@ -196,7 +196,7 @@ def test_load_balancer_is_not_shown_as_down_while_clients_wait_for_a_successor()
 
     drain(cluster)
 
-    document = balancer_document(cluster.state, balancer, statistics)
+    document = balancer_document(cluster.state, balancer, statistics, 0.0)
     members = document["pools"][0]["members"]
     assert paused(cluster) == [N2, N3]
     assert [each["name"] for each in members if each["usable"]] == ["n2:80"]

@@ -168,6 +168,8 @@ def _state_name(state: Replicated, document: LoadBalancerDocument) -> BalancerSt
     is_impaired = (
         not all(served)
         or has_error(document)
+        # A certificate that has yet to expire affects no client.
+        or any(each["kind"] != "certificate" for each in document.get("problems", ()))
         or _lacks_instance(state, document["pools"])
         or any(
             is_failing(pool, each)

@@ -8,6 +8,7 @@ class FenceDeviceDocument(TypedDict):
 
     `hosts` is its static host list; if empty, the device is queried as `check` says.
     `targets` lists the nodes it would fence, and is set only by `fencing device show`.
+    `failure` is set if the device has failed and works on no node, and says why.
     """
 
     name: str
@@ -16,6 +17,7 @@ class FenceDeviceDocument(TypedDict):
     hosts: list[str]
     runs_on: list[str]
     targets: NotRequired[list[str]]
+    failure: NotRequired[str]
 
 
 class FenceStepDocument(TypedDict):

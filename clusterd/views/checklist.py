@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
 from clusterd.model.agent import ALERT
+from clusterd.model.backoff import has_failed_stop
 from clusterd.model.inheritance import longest_timeout
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, ResourceName, history_name
@@ -20,6 +21,7 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 from clusterd.views.certificates import days_text
+from clusterd.views.fencing import nodes_with_failing_devices
 from clusterd.views.legacy_text import is_backup_request, old_operation
 from clusterd.views.replication import replication_advice
 from clusterd.views.self_reset import (
@@ -41,7 +43,7 @@ def checklist_advice(
     state: Replicated, protection: Sequence[ProtectionDocument], now_wall: float
 ) -> Iterator[tuple[str, Advice]]:
     """Yield the name and result of each check. It needs a full member's state."""
-    yield "watchdog", _watchdog(state, protection)
+    yield "watchdog", _watchdog(state, protection, now_wall)
     if names := unenforced_resources(protection):
         cause, hint = reset_obstacle(state, hosts_without_reset(state, names))
         text = f"{abbreviate(names)} can run twice if a stop fails without quorum"
@@ -54,7 +56,9 @@ def checklist_advice(
     yield "firewall", _FIREWALL
 
 
-def _watchdog(state: Replicated, protection: Sequence[ProtectionDocument]) -> Advice:
+def _watchdog(
+    state: Replicated, protection: Sequence[ProtectionDocument], now_wall: float
+) -> Advice:
     names = {e["resource"] for e in protection if e["release"] != Release.KERNEL.value}
     if not names:
         return "no resource needs a watchdog", ""
@@ -67,6 +71,10 @@ def _watchdog(state: Replicated, protection: Sequence[ProtectionDocument]) -> Ad
     if bare:
         text = f"no trusted watchdog and no fence device for {abbreviate(bare)}"
         return text, "add one in case a node hangs; see docs/explanation/fencing.md"
+    failing = (e for e in nodes_with_failing_devices(state, now_wall) if e in hosts)
+    if bare := [each for each in failing if not trusted_watchdog(state, hosts[each])]:
+        text = f"no trusted watchdog and no working fence device for {abbreviate(bare)}"
+        return text, "clusterctl fencing status"
     return "a watchdog or fence device is set up where needed; no reset was tested", ""
 
 
@@ -79,6 +87,9 @@ def _stops(state: Replicated) -> Advice:
     }
     if not timeouts:
         return "no resource is configured", ""
+    histories = filter(has_failed_stop, state.status.history.values())
+    if failed := sorted({history_name(each.instance) for each in histories}):
+        return f"the stop of {abbreviate(failed)} has failed", "clusterctl status"
     slow: dict[ResourceName, float] = {}
     stopped: set[ResourceName] = set()
     for each in state.history:

@@ -1,7 +1,7 @@
 """The checks behind `clusterctl cluster health`, each with a suggested fix."""
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TypeAlias
 
 from clusterd.model.membership import MemberState
@@ -14,6 +14,7 @@ from clusterd.state.documents import (
     HealthCheckDocument,
     HealthDocument,
     ProblemDocument,
+    ProblemKind,
     StatusDocument,
     Verdict,
 )
@@ -39,6 +40,7 @@ from clusterd.views.checklist import checklist_advice
 from clusterd.views.disks import disk_level, disk_text, reported_level
 from clusterd.views.expiry import expiry_problems
 from clusterd.views.failures import restart_loops
+from clusterd.views.fencing import failing_devices, nodes_with_failing_devices
 from clusterd.views.pair import (
     awaits_tiebreaker,
     takeover_obstacle,
@@ -65,6 +67,17 @@ _NEED_EVERY_NODE = (
     *("packets", "clocks", "agents", "units", "versions", "certificates", "disk"),
     *("tasks", "timing", "builds", "files", "programs", "managers", "ports"),
 )
+_REFUTED_BY: Mapping[str, tuple[ProblemKind, ...]] = {
+    "links": ("link-impaired", "node-unheard", "node-stalled"),
+    "votes": ("no-quorum", "tiebreaker-unusable"),
+    "fencing": ("fencing-failed", "fence-device-unusable", "fence-device-slow"),
+    "watchdog": ("watchdog-unusable",),
+    "stops": ("stop-failure-ignored",),
+    "alerts": ("host-alert-undelivered",),
+    "certificates": ("certificate",),
+    "disk": ("disk-full", "disk-low", "disk-slow"),
+}
+"""For a check, the kinds of problem in `status` with which it cannot pass."""
 _WITHOUT_UNIT = {
     "clusterd-guard.service": "a resource can run twice if clusterd.service is killed",
     "clusterd-drain.service": "a reboot will not move its resources first",
@@ -137,6 +150,28 @@ def qualify_check(
         text = f"no problem found; not checked on {abbreviate(silent)}"
         return _document(name, "ok", text, "")
     return check
+
+
+def with_status(
+    checks: Sequence[HealthCheckDocument], status: StatusDocument
+) -> list[HealthCheckDocument]:
+    """Add the check `status`, and replace each passed check that a problem refutes.
+
+    A check tests one moment, and the cluster may have recorded more.
+    """
+    current = [
+        e for e in status["problems"] if not {"planned", "last_known"} & e.keys()
+    ]
+    found: list[HealthCheckDocument] = []
+    for check in checks:
+        name = check["check"]
+        kinds = _REFUTED_BY.get(name, ()) if check["verdict"] == "ok" else ()
+        found += [
+            _document(name, "warning", _described(each), each["next"])
+            for each in current
+            if each["kind"] in kinds
+        ][:FINDINGS_LISTED] or [check]
+    return [*found, status_check(status)]
 
 
 def status_check(status: StatusDocument) -> HealthCheckDocument:
@@ -340,7 +375,16 @@ def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "warning", f"{unit} is not running on {each.node}, so {risk}", fix
 
 
-def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
+def _fencing(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    now = vitals[0].wall if vitals else 0.0
+    if state.configuration.has_fencing and (failing := failing_devices(state, now)):
+        if nodes := nodes_with_failing_devices(state, now):
+            text = f"cannot be fenced: {abbreviate(nodes)}"
+            yield "error", text, "clusterctl fencing status"
+        for name, cause in failing.items():
+            hint = f"correct the cause, then: clusterctl cleanup {name}"
+            yield "warning", f"fence device {name} fails: {cause}", hint
+        return
     if state.configuration.has_fencing:
         text = "a fence device is configured; whether it works is not checked"
         yield "ok", text, "clusterctl fencing test NODE"

@@ -1,6 +1,7 @@
 """API methods for fencing: status, device tests, fencing and manual confirmation."""
 
 import asyncio
+from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
@@ -47,6 +48,7 @@ from clusterd.state.held_resources import trusted_watchdog
 from clusterd.state.membership import is_releasable
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import suspended_nodes
+from clusterd.views.fencing import device_obstacle, failing_devices, fencing_problems
 from clusterd.views.pair import needs_operator
 from clusterd.wire.peer_calls import FENCE, fence_answer
 
@@ -63,11 +65,15 @@ async def get_fencing_status(context: RequestContext) -> FencingDocument:
     registry = DeviceRegistry(setup.configure)
     action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
+    failing = failing_devices(state, now)
+    slow = (e for e in fencing_problems(state) if e["kind"] == "fence-device-slow")
     return {
         "enabled": registry.settings.enabled,
-        "devices": [_device_document(each, state) for each in registry.devices],
+        "devices": [
+            _device_document(each, state, failing) for each in registry.devices
+        ],
         "targets": [
-            _target_document(each, state)
+            _target_document(each, state, failing)
             for each in preview_all_targets(registry, action)
         ],
         "fencings": [
@@ -77,7 +83,10 @@ async def get_fencing_status(context: RequestContext) -> FencingDocument:
             for each in state.fencings
         ],
         "faults": list(setup.messages),
-        "advice": list(configuration_warnings(registry)),
+        "advice": [
+            *configuration_warnings(registry),
+            *(f"{each['text']}: {each['cause']}" for each in slow),
+        ],
         "now_wall": now,
     }
 
@@ -117,6 +126,7 @@ async def check_devices(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
     calls = () if dry_run else check_calls(registry, view, alive, f"test-{node}")
+    failing = failing_devices(state, context.backend.now_wall())
     results: dict[str, Answer] = {}
 
     async def test(device: ResourceName) -> None:
@@ -128,7 +138,8 @@ async def check_devices(
     tests = asyncio.gather(*(test(each) for each in {e.device for e in calls}))
     await context.await_read(tests, "not every fence device responded")
     return {
-        "target": _target_document(view, state),
+        # The trials are newer than the recorded failures.
+        "target": _target_document(view, state, {} if calls else failing),
         "trials": [
             {
                 "device": each.device,
@@ -273,23 +284,30 @@ def _fencing_setup(context: RequestContext, state: Replicated) -> FencingConfig:
     )
 
 
-def _device_document(device: Device, state: Replicated) -> FenceDeviceDocument:
+def _device_document(
+    device: Device, state: Replicated, failing: Mapping[ResourceName, str]
+) -> FenceDeviceDocument:
     online = [e.name for e in state.members if e.state is MemberState.ONLINE]
-    return {
+    document: FenceDeviceDocument = {
         "name": device.name,
         "agent": device.agent,
         "check": device.check.value,
         "hosts": sorted({*device.hosts, *device.host_map}),
         "runs_on": [e for e in online if is_active(state.status.of(e, device.name))],
     }
+    if device.name in failing:
+        document["failure"] = failing[device.name]
+    return document
 
 
-def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
+def _target_document(
+    view: TargetView, state: Replicated, failing: Mapping[ResourceName, str]
+) -> TargetDocument:
     chain, member = view.chain, state.member(view.target)
     watchdog = 0.0 if member is None else trusted_watchdog(state, member)
     reset = BOUNDS.of(ReleaseKind.FENCE, has_filter=False, watchdog=watchdog)
     is_served = reset is not None and not chain.tiers
-    problem = "" if is_served else view.problem or ""
+    problem = "" if is_served else view.problem or device_obstacle(chain, failing)
     if not problem and chain.tiers and needs_operator(state, view.target):
         problem = (
             "its loss ends quorum, and only a pair with a power fence device can fence"

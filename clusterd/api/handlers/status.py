@@ -36,8 +36,8 @@ from clusterd.views.health import (
     health_document,
     qualify_check,
     removed_health_document,
-    status_check,
     waiting_health_document,
+    with_status,
 )
 from clusterd.views.status import history_since
 from clusterd.views.trial import without_host_checks
@@ -155,7 +155,8 @@ async def check_health(context: RequestContext) -> HealthDocument:
     )
     document = health_document(backend.state(), found, backend.live().timing)
     if (state := backend.state()).cluster:
-        document["checks"].append(status_check(await read_status(backend, state)))
+        status = await read_status(backend, state)
+        document["checks"] = with_status(document["checks"], status)
     document["checks"] += await old_cluster_checks(backend)
     document["checks"] += build_checks(builds)
     responding = {each.node for each in found if each.vitals is not None}

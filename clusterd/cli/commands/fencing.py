@@ -52,7 +52,7 @@ fencing.add_lazy_commands("fencing_level", "level")
 def status(session: Session) -> int:
     """Show the fence devices, fencing timeouts and recent fencing actions.
 
-    Exits with 2 if a node cannot be fenced, or a device cannot be used.
+    Exits with 2 if a node cannot be fenced, or a device fails or cannot be used.
 
     Examples:
       clusterctl fencing status
@@ -64,6 +64,7 @@ def status(session: Session) -> int:
     )
     is_bad = any(each["problem"] for each in document["targets"])
     is_bad = bool(document["faults"] or (is_bad and document["devices"]))
+    is_bad |= any("failure" in each for each in document["devices"])
     return Exit.NO if is_bad else Exit.DONE
 
 

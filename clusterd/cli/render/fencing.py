@@ -12,6 +12,7 @@ from clusterd.cli.layout import (
     Style,
     line,
     table,
+    wrap_lines,
     wrap_text,
 )
 from clusterd.state.fencing_documents import (
@@ -22,6 +23,7 @@ from clusterd.state.fencing_documents import (
     FencingTestDocument,
     TargetDocument,
 )
+from clusterd.state.name_lists import abbreviate
 
 _RECENT = 5
 _STYLES = {"succeeded": Style.GOOD, "failed": Style.BAD, "pending": Style.WARN}
@@ -29,7 +31,7 @@ _STYLES = {"succeeded": Style.GOOD, "failed": Style.BAD, "pending": Style.WARN}
 
 def render_fencing_status(document: FencingDocument, width: int) -> Lines:
     """Render the fence devices, each node's timeouts and recent fencing actions."""
-    lines: list[Line] = [_headline(document)]
+    lines: list[Line] = [*wrap_lines([_headline(document)], width)]
     for text in (*document["faults"], *document["advice"]):
         first, *rest = wrap_text(text, width - 4)
         lines += [line(" ", Span("⚠", Style.WARN), " ", first)]
@@ -59,13 +61,27 @@ def _headline(document: FencingDocument) -> Line:
             "no fence device: failover relies on a lost node stopping its own resources"
         )
         return line(Span(text, Style.WARN))
+    failures = _device_failures(document["devices"])
     if problems:
-        return line(Span(f"cannot be fenced: {', '.join(problems)}", Style.BAD))
+        text = f"cannot be fenced: {', '.join(problems)}"
+        return line(Span(text, Style.BAD), f"; {failures}" if failures else "")
     ended = {e["target"]: e for e in document["fencings"] if e["state"] != "pending"}
     if failed := [name for name, each in ended.items() if each["state"] == "failed"]:
         text = f"the latest attempt to fence {', '.join(failed)} has failed"
         return line(Span(text, Style.BAD))
+    if failures:
+        return line(Span(failures, Style.WARN), "; other devices can fence every node")
     return line(Span("every node can be fenced", Style.GOOD))
+
+
+def _device_failures(devices: list[FenceDeviceDocument]) -> str:
+    """Name the devices that fail, with the reason of the first; empty if none does."""
+    failing = {each["name"]: each["failure"] for each in devices if "failure" in each}
+    if not failing:
+        return ""
+    first, *others = failing
+    also = f"; also failing: {abbreviate(others)}" if others else ""
+    return f"{first} fails: {failing[first]}{also}"
 
 
 def _merge_identical(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
@@ -84,7 +100,9 @@ def render_devices(devices: list[FenceDeviceDocument], width: int) -> Lines:
             each["name"],
             each["agent"],
             " ".join(each["hosts"]) or f"dynamic ({each['check']})",
-            ", ".join(each["runs_on"]) or Span("not monitored", Style.WARN),
+            Span("fails", Style.BAD)
+            if "failure" in each
+            else ", ".join(each["runs_on"]) or Span("not monitored", Style.WARN),
         )
         for each in devices
     ]

@@ -4,7 +4,7 @@ Every answer here has a time limit, and is no if a failure is involved. A wrong 
 ends the limits early, so it can cause a false alarm, but cannot hide a problem.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 
 from clusterd.config.location_checks import find_check
@@ -151,7 +151,7 @@ class PlannedWork:
         if top.name not in self._progresses:
             self._progresses[top.name] = False  # Constraints may form a cycle.
             self._progresses[top.name] = self.is_probed_again(top) or (
-                not self._is_recovering(top) and self._has_next_step(top)
+                not self.is_recovering(top) and self._has_next_step(top)
             )
         return self._progresses[top.name]
 
@@ -166,7 +166,7 @@ class PlannedWork:
 
     def awaits_scores(self, clone: Resource) -> bool:
         """Tell whether the agent has had no time to rate the instances of `clone`."""
-        if not isinstance(clone, Clone) or self._is_recovering(clone):
+        if not isinstance(clone, Clone) or self.is_recovering(clone):
             return False
         limit = _monitor_time(clone) + STEP_GAP
         return self._is_changing(clone) or self._has_started(clone.name, None, limit)
@@ -177,14 +177,29 @@ class PlannedWork:
             return True
         running = active_instances(self._state, clone)
         if running and len(data_refusals(self._state, clone, running)) == len(running):
-            return self._is_changing(clone) and not self._is_recovering(clone)
+            if self._needs_override(clone, running):
+                return False
+            return self._is_changing(clone) and not self.is_recovering(clone)
         return self.awaits_scores(clone) or (
-            not self._is_recovering(clone) and self._is_just_requested(clone)
+            not self.is_recovering(clone) and self._is_just_requested(clone)
         )
+
+    def _needs_override(self, clone: Clone, running: Collection[NodeName]) -> bool:
+        """Tell whether the last primary is gone, and no further instance is due."""
+        last = self._state.status.promotion_of(clone.name)
+        primary = None if last is None else self._state.member(last.node)
+        if primary is None or primary.state is not MemberState.OFFLINE:
+            return False
+        due = (
+            each.name
+            for each in (primary, *self._allowed(clone))
+            if each.state is MemberState.ONLINE or self.expects(each.name)
+        )
+        return all(each in running for each in due)
 
     def awaits_replica(self, clone: Resource) -> bool:
         """Tell whether `clone` lacks a replica only because of planned work."""
-        if not isinstance(clone, Clone) or self._is_recovering(clone):
+        if not isinstance(clone, Clone) or self.is_recovering(clone):
             return False
         if self.awaits_scores(clone):
             return True
@@ -247,7 +262,7 @@ class PlannedWork:
         is_harmless = is_unusable_node(history.failure) and not isinstance(top, Clone)
         return history.failure is not None and not is_harmless
 
-    def _is_recovering(self, top: Resource) -> bool:
+    def is_recovering(self, top: Resource) -> bool:
         """Tell whether a failure is the reason for any of what `top` lacks."""
         state, configuration = self._state, self._state.configuration
         for member, history in self._histories(top):

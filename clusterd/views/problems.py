@@ -372,7 +372,7 @@ def _resources(
             is_planned = resource.name not in retried and work.progresses(resource)
             condition = _condition(
                 document,
-                has_failed=bool(_failures_of(resource, failed)),
+                is_recovering=not is_planned and work.is_recovering(resource),
                 is_retried=resource.name in retried,
                 is_planned=is_planned,
             )
@@ -487,13 +487,17 @@ def _merge_clone_problems(alike: list[ProblemDocument]) -> ProblemDocument:
 
 
 def _condition(
-    document: ResourceDocument, *, has_failed: bool, is_retried: bool, is_planned: bool
+    document: ResourceDocument,
+    *,
+    is_recovering: bool,
+    is_retried: bool,
+    is_planned: bool,
 ) -> str:
     """Return the end of the title for a resource that is not running."""
     word = document["state"]
     if word not in ("starting", "stopping") or is_retried:
         return "not running yet" if is_planned else "down"
-    return "being restarted after a failure" if has_failed and not is_planned else word
+    return "being recovered after a failure" if is_recovering else word
 
 
 def _not_running(

@@ -1,12 +1,14 @@
 """Whatever should run and serves nowhere is FAILED, however it is grouped."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.analysis.status_text import resource_state
 from clusterd.cli.render.status import nagios_result
 from clusterd.config.loader import load
 from clusterd.model.status import Hold, HoldKind
-from clusterd.state.command import Configure, SetHold
+from clusterd.state.command import Configure, Intend, Record, SetHold
 from clusterd.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
@@ -174,3 +176,47 @@ def test_recovery_of_a_group_has_not_failed_again_between_its_members():
     later = backend.seen[states.index("starting") :]
     assert "partial" in states
     assert {each["health"] for each in later} == {"DEGRADED"}
+
+
+@pytest.mark.parametrize(
+    ("layout", "subject"), [("", "nginx"), (GROUP, "nginx (group shop)")]
+)
+def test_restart_after_a_failure_is_called_that_and_has_not_failed(layout, subject):
+    backend = cluster(layout)
+    node = next(node for node, name in backend.running if name == "nginx")
+    start = backend.state().status.of(node, "nginx").started
+    backend.failing = {(node, "nginx", "monitor")}
+    monitor = replace(start, operation="monitor", operation_id="m", interval=10.0)
+    backend.commit(Intend(operations=(monitor,), wall=backend.wall))
+    backend.commit(Record(results=(backend._result(monitor),)))
+    backend.failing, backend.seen = set(), []
+
+    backend.settle()
+
+    starting = next(
+        status
+        for status in backend.seen
+        if "starting" in {each["state"] for each in status["resources"]}
+    )
+    titles = [each["text"] for each in starting["problems"]]
+    assert starting["health"] == "DEGRADED"
+    assert titles == [f"{subject} is being recovered after a failure"]
+
+
+def test_database_that_waits_for_an_override_is_no_planned_work():
+    clone = "clones: {dbs: {resource: nginx, promotable: true, %s}}"
+    running = clone % "synchronous-replicas: 1"
+    backend = cluster(running)
+    backend.rate("nginx", n1=10, n2=5, n3=5)
+    backend.configure(clone % f"synchronous-replicas: 1, meta: {{{DISABLED}}}")
+    for node in ("n1", "n2"):
+        backend.lose(node)
+    backend.settle()
+    backend.wall += 3600
+
+    backend.configure(running)
+
+    status = backend.status()
+    (found,) = (e for e in status["problems"] if e["kind"] == "resource-not-promoted")
+    assert status["health"] == "FAILED"
+    assert "--override outdated" in found["next"]

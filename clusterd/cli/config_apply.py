@@ -33,7 +33,11 @@ from clusterd.cli.waiting import (
     wait_for_effects,
 )
 from clusterd.state.documents import ProtectionDocument
-from clusterd.views.protection_text import changed_protection, may_run_twice
+from clusterd.views.protection_text import (
+    changed_protection,
+    may_run_twice,
+    worth_showing,
+)
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
 """Inspects the preview of a change; raises ApiError to reject it."""
@@ -211,6 +215,7 @@ def _wait_and_report(
         if session.is_data_output and response["diagnostics"]:
             session.inform(format_diagnostics(response["diagnostics"]))
         raise
+    predicted = response.copy()
     if waited is not None:
         # Replace the predicted protection with what the nodes found on starting.
         status = session.status()
@@ -219,7 +224,7 @@ def _wait_and_report(
             if "protection" in response:
                 response["protection_changed"] = _changed_since(response, found)
             response["protection"] = found
-    _show_protection(session, response, is_whole_file=is_whole_file)
+    _show_protection(session, predicted, response, is_whole_file=is_whole_file)
     return _report_result(session, response, waited)
 
 
@@ -244,7 +249,7 @@ def _report_dry_run(
     if session.is_data_output:
         session.print_document(ApplyAnswer, response)
     else:
-        _show_protection(session, response, is_whole_file=is_whole_file)
+        _show_protection(session, response, response, is_whole_file=is_whole_file)
         if response["changes"]:
             session.inform(
                 "Nothing was changed. To apply exactly this plan, repeat the command"
@@ -265,15 +270,22 @@ def show_comparison(session: Session, response: ComparisonDocument) -> None:
 
 
 def _show_protection(
-    session: Session, response: ApplyAnswer, *, is_whole_file: bool
+    session: Session, predicted: ApplyAnswer, final: ApplyAnswer, *, is_whole_file: bool
 ) -> None:
-    changed = set(response.get("protection_changed", ()))
-    found = [
-        each
-        for each in response.get("protection", ())
-        # A node finds that risk at any time, so it may never have been shown.
-        if each["resource"] in changed or (is_whole_file and may_run_twice(each))
-    ]
+    """Print the protection that has changed or needs a decision.
+
+    `predicted` is the response to the change; `final` has what the nodes then found.
+    """
+    documents = final.get("protection", [])
+    changed = set(final.get("protection_changed", ()))
+    if is_whole_file:  # A node finds that risk at any time, so it may be unreported.
+        changed |= {each["resource"] for each in documents if may_run_twice(each)}
+    found = worth_showing(
+        documents,
+        changed=changed,
+        configured=set(predicted.get("protection_changed", ())),
+        running={e["resource"] for e in predicted.get("protection", ()) if e["node"]},
+    )
     if found and not session.is_data_output:
         session.inform(
             plain_text(protection_summary(found, session.table_width or 120))

@@ -232,6 +232,7 @@ class ProtectionDocument(TypedDict):
     host is `reset`, or the resource can run `twice`, or its errors are `ignored`.
     `needs_operator`: the loss of its node ends quorum, so nothing fails over.
     `unfreezable` names the resources that keep its node from freezing any process.
+    `stopped`: it is not running, and is not meant to run.
     """
 
     resource: str
@@ -248,6 +249,7 @@ class ProtectionDocument(TypedDict):
     failed_stop: NotRequired[Literal["reset", "twice", "ignored"]]
     needs_operator: NotRequired[bool]
     unfreezable: NotRequired[str]
+    stopped: NotRequired[bool]
 
 
 class InstanceDocument(TypedDict):

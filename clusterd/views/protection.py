@@ -11,12 +11,13 @@ from clusterd.model.exclusive import (
     release_setting,
 )
 from clusterd.model.guard_rule import StopStep
+from clusterd.model.held_settings import nested
 from clusterd.model.membership import Member, MemberState, WatchdogCaveat
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.reset_rule import reset_rule
-from clusterd.model.resource import Clone, Release
+from clusterd.model.resource import Clone, Group, Release, Resource, Role, names_within
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
@@ -40,20 +41,21 @@ from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import why_stopped
 from clusterd.state.timing import cluster_timing, takeover_timing
 from clusterd.views.pair import needs_operator
 from clusterd.views.problem_document import problem
 from clusterd.views.self_reset import hosts_without_reset, reset_obstacle
 
 _MECHANISMS = {
-    Release.KERNEL: "the kernel removes the address if its node loses quorum",
-    Release.PROCESS: "its processes are frozen or killed if its node loses quorum",
-    Release.STOP: "its agent stops it if its node loses quorum",
-    Release.FENCE: "only fencing or a watchdog reset reliably stops it",
+    Release.KERNEL: "on quorum loss, the kernel removes the address",
+    Release.PROCESS: "on quorum loss, the processes are frozen or killed",
+    Release.STOP: "on quorum loss, the agent stops the resource",
+    Release.FENCE: "only fencing or a watchdog reset reliably stops the resource",
 }
 _WATCHDOG = "`clusterd --watchdog`"
 _SHORTEN = (
-    "the wait includes the stop timeouts; where an agent needs less, shorten it with"
+    "to fail over sooner, lower the stop timeout with"
     " `clusterctl resource update NAME --op stop timeout=DURATION`"
 )
 _VM_WATCHDOG = "the watchdog of a virtual machine stops while the machine is paused"
@@ -130,6 +132,24 @@ def _add_ordering(state: Replicated, documents: list[ProtectionDocument]) -> Non
     for each in documents:
         if (other := slowest[each["resource"]]) != each["resource"]:
             each["wait"], each["waits_for"] = own[other], other
+
+
+def _is_meant_to_be_stopped(
+    state: Replicated, top: Resource, name: ResourceName
+) -> bool:
+    """Tell whether a stop covers primitive `name`, or a group member before it."""
+    if why_stopped(top, state):
+        return True
+    for each in nested(top):
+        is_covered = name in names_within(each)
+        if isinstance(each, Group) and each.ordered and is_covered:
+            names = [member.name for member in each.members]
+            earlier = each.members[: names.index(name)] if name in names else ()
+            if any(member.meta.target_role is Role.STOPPED for member in earlier):
+                return True
+        if is_covered and each.meta.target_role is Role.STOPPED:
+            return True
+    return False
 
 
 class _View:
@@ -247,7 +267,10 @@ class _View:
             stop=stop_plan(state.configuration).get(name, StopStep()).within,
             resets_itself=resets_itself(state, member),
         )
-        return self._document(name, release, basis, bound, member)
+        document = self._document(name, release, basis, bound, member)
+        if top is not None and _is_meant_to_be_stopped(state, top, name):
+            document["stopped"] = True
+        return document
 
     def _basis(
         self,
@@ -324,10 +347,7 @@ class _View:
                 " detect how to stop the resource safely"
             )
         if basis == "pending":
-            return (
-                "this holds only until it has started; then see clusterctl status"
-                " -o wide"
-            )
+            return ""
         if basis == "unleased":
             if self._has_fencing:
                 return ""
@@ -365,21 +385,12 @@ class _View:
 def _mechanism(release: Release, basis: ProtectionBasis) -> str:
     match basis:
         case "maintenance":
-            return (
-                "while in maintenance mode, it keeps running on quorum loss and is"
-                " not started elsewhere"
-            )
+            return "in maintenance mode, the resource keeps running on quorum loss"
         case "unleased":
-            return "it keeps running if its node loses quorum; only fencing stops it"
+            return "on quorum loss, the resource keeps running until its node is fenced"
         case "pending":
-            return (
-                "clusterd has not yet detected how to stop it, so on quorum loss its"
-                " processes are killed and its agent's stop action runs"
-            )
+            return "on quorum loss, the processes are killed and the agent's stop runs"
         case "assumed":
-            return (
-                "its processes, if it has any, are frozen or killed if its node loses"
-                " quorum"
-            )
+            return "on quorum loss, any processes are frozen or killed"
         case _:
             return _MECHANISMS[release]

@@ -3,12 +3,14 @@
 These short texts for `clusterctl status` cover the expiry of the node's lease.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from operator import itemgetter
 
 from clusterd.state.documents import ProtectionDocument
 
 _NAMES_MAX = 8
+_QUICK_CLASSES = ("kernel", "process")
+"""The release classes that need neither fencing nor a wait for a stop timeout."""
 _FAILED_STOP = {
     "reset": "; if that stop fails, the node resets itself",
     "twice": "; if that stop fails, it can run twice",
@@ -18,6 +20,51 @@ _FAILED_STOP = {
 def may_run_twice(document: ProtectionDocument) -> bool:
     """Tell whether its node found that the resource's `release:` is too optimistic."""
     return "needs" in document
+
+
+def is_undetected(document: ProtectionDocument) -> bool:
+    """Tell whether the release class is a placeholder until the resource starts."""
+    return document["basis"] == "pending" and document["node"] is None
+
+
+def without_stopped(
+    documents: Iterable[ProtectionDocument],
+) -> list[ProtectionDocument]:
+    """Leave out the resources that are stopped on purpose."""
+    return [each for each in documents if not each.get("stopped")]
+
+
+def worth_showing(
+    documents: Iterable[ProtectionDocument],
+    *,
+    changed: Collection[str],
+    configured: Collection[str],
+    running: Collection[str],
+) -> list[ProtectionDocument]:
+    """Return the entries that a change of the configuration should show.
+
+    `changed`: the resources whose protection is new or different. `configured`: those
+    for which the configuration caused that, as opposed to a start or a move.
+    `running`: those that ran before the change.
+    """
+
+    def is_shown(each: ProtectionDocument) -> bool:
+        name = each["resource"]
+        if name not in changed or each["basis"] == "pending":
+            return False
+        if _needs_decision(each) or (name in running and each["node"] is not None):
+            return True
+        return name in configured and each["release"] not in _QUICK_CLASSES
+
+    return [each for each in without_stopped(documents) if is_shown(each)]
+
+
+def _needs_decision(document: ProtectionDocument) -> bool:
+    """Tell whether the resource can run twice, or needs a person to fail over."""
+    if may_run_twice(document) or document.get("failed_stop") == "twice":
+        return True
+    needs_proof = document["wait"] is None and document["basis"] != "maintenance"
+    return needs_proof and not document["has_fencing"]
 
 
 def changed_protection(
@@ -47,21 +94,32 @@ def wait_text(document: ProtectionDocument) -> str:
 
 
 def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, str]]:
-    """Yield a sentence and its advice for each set of equally protected resources."""
+    """Yield a sentence and its advice for each set of equally protected resources.
+
+    Resources that are stopped on purpose are left out.
+    """
     groups: dict[tuple[str, str], dict[str, None]] = {}
-    for each in documents:
-        text = (
-            f"{each['mechanism']} (release class {each['release']}); {wait_text(each)}"
-        )
-        if each["waits_for"]:
-            text += f", because of {each['waits_for']}"
-        if each.get("unfreezable") == each["resource"]:
-            text += "; it cannot be frozen"
-        elif "unfreezable" in each:
-            text += f"; they are killed, because {each['unfreezable']} cannot be frozen"
-        text += _FAILED_STOP.get(each.get("failed_stop", ""), "")
-        groups.setdefault((text, each["advice"]), {})[each["resource"]] = None
+    for each in without_stopped(documents):
+        key = (_summary(each), each["advice"])
+        groups.setdefault(key, {})[each["resource"]] = None
     for (text, advice), resources in groups.items():
         names = list(resources)
         more = f" and {len(names) - _NAMES_MAX} more" if names[_NAMES_MAX:] else ""
         yield f"{', '.join(names[:_NAMES_MAX])}{more}: {text}", advice
+
+
+def _summary(document: ProtectionDocument) -> str:
+    if is_undetected(document):
+        return "not running; the failover wait is known after the start"
+    wait, mechanism = wait_text(document), document["mechanism"]
+    if document["waits_for"]:
+        wait += f", because of {document['waits_for']}"
+    if unfreezable := document.get("unfreezable"):
+        mechanism = "on quorum loss, the processes are killed"
+        if unfreezable != document["resource"]:
+            mechanism += f", because {unfreezable} cannot be frozen"
+    release = f"release class {document['release']}"
+    if document["basis"] == "pending":
+        release += " until it is detected"
+    failed_stop = _FAILED_STOP.get(document.get("failed_stop", ""), "")
+    return f"{wait}; {mechanism} ({release}){failed_stop}"

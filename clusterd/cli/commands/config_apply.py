@@ -33,8 +33,8 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
 
     Holds stay in force, such as those of `cluster stop` and `resource stop`.
 
-    Warnings and the protection of resources are shown where they are new or have
-    changed. `config validate` and `status -o wide` show all.
+    Warnings are shown when they are new, and the protection of a resource when it
+    changes or needs a decision. `config validate` and `status -o wide` show all.
 
     Examples:
       clusterctl config apply site.yaml --dry-run

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from clusterd.cli.layout import Line, Lines, Span, Style, line, table, wrap_text
 from clusterd.state.documents import ProtectionDocument
-from clusterd.views.protection_text import summaries
+from clusterd.views.protection_text import is_undetected, summaries, without_stopped
 
 _BASES = {
     "explicit": "`release:` setting",
@@ -28,20 +28,21 @@ def protection_summary(documents: Sequence[ProtectionDocument], width: int) -> L
 
 
 def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Lines:
-    """Return one row for each exclusive resource."""
+    """Return one row for each exclusive resource that is not stopped on purpose."""
     rows = [
         (
             each["resource"],
             each["node"] or "",
-            each["release"],
-            _wait(each),
+            "-" if is_undetected(each) else each["release"],
+            "-" if is_undetected(each) else _wait(each),
             "; found: ".join(
                 filter(None, (_BASES.get(each["basis"]), each["evidence"]))
             ),
         )
-        for each in documents
+        for each in without_stopped(documents)
     ]
-    return table(("EXCLUSIVE", "ON", "RELEASE", "WAIT", "BASIS"), rows, width)
+    header = ("EXCLUSIVE", "ON", "RELEASE", "WAIT", "BASIS")
+    return table(header, rows, width) if rows else ()
 
 
 def _wait(document: ProtectionDocument) -> str:

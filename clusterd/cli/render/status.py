@@ -102,8 +102,8 @@ def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
                 protection_table,
             )
 
-            parts.append(protection_table(protection, layout.width))
-            parts.append(protection_summary(protection, layout.width))
+            if rows := protection_table(protection, layout.width):
+                parts += [rows, protection_summary(protection, layout.width)]
     lines = parts[0]
     for part in parts[1:]:
         lines = (*lines, BLANK_LINE, *part)

@@ -21,7 +21,7 @@ from clusterd.state.documents import (
 from clusterd.state.load_balancers.documents import PoolDocument, PoolServerDocument
 from clusterd.views.incidents import incident_concerns, incidents
 from clusterd.views.legacy_text import problem_kind
-from clusterd.views.protection_text import may_run_twice
+from clusterd.views.protection_text import may_run_twice, without_stopped
 from clusterd.web.dashboard import matrix
 from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE
@@ -193,7 +193,9 @@ async def _resource(name: str, page: PageContext) -> Content:
     )
     related = relations.value["relations"] if relations.value else []
     cells = matrix.Cells(status).of(resource)
-    protection = [e for e in status.get("protection", ()) if e["resource"] in names]
+    protection = without_stopped(
+        each for each in status.get("protection", ()) if each["resource"] in names
+    )
     ordinary = ("started", "unpromoted")
     by_attention = sorted(cells.items(), key=lambda e: e[1].state in ordinary)
     problems = _with_links(

@@ -28,7 +28,7 @@ def apply(server, tmp_path):
 
 
 @pytest.mark.parametrize("options", ["", "--dry-run", "--wait"])
-def test_only_new_warnings_and_protection_are_shown(apply, options):
+def test_only_new_warnings_are_shown(apply, options):
     first = apply(APP + CLONE).stderr
     more = "  others: {resource: other, promotable: true}\n"
 
@@ -38,8 +38,56 @@ def test_only_new_warnings_and_protection_are_shown(apply, options):
     assert WARNING not in second
     assert "2 earlier warnings not repeated" in second
     assert "`other` has no monitor" in second
-    assert second.partition("PROTECTION")[2].split()[1] == "other:"
-    assert "app" not in second.partition("PROTECTION")[2].replace("apply", "")
+
+
+@pytest.mark.parametrize("options", ["", "--dry-run", "--wait"])
+@pytest.mark.parametrize(
+    ("release", "expected"),
+    [("process", ""), ("stop", "lower the stop timeout"), ("fence", "confirm-off")],
+)
+def test_protection_of_a_new_resource_is_shown_if_there_is_something_to_decide(
+    apply, options, release, expected
+):
+    slow = APP.replace("process", "stop")
+    apply(slow)
+
+    output = apply(slow + OTHER.replace("process", release), options).stderr
+
+    shown = " ".join(output.partition("PROTECTION")[2].split())
+    assert ("other: failover waits" in shown) == bool(shown) == bool(expected)
+    assert expected in shown
+    assert "app:" not in shown
+
+
+def test_changed_protection_of_a_running_resource_is_shown(apply):
+    apply(APP.replace("process", "stop"))
+
+    assert "app: failover waits" in apply(APP).stderr
+
+
+def test_release_class_that_is_not_detected_yet_is_not_shown(apply):
+    undeclared = "resources:\n  app: {agent: clusterd:Dummy}\n"
+
+    assert "PROTECTION" not in apply(undeclared, "--dry-run").stderr
+
+
+@pytest.mark.parametrize("subject", ["cluster %s", "resource %s app"])
+@pytest.mark.parametrize("release", ["process", "fence"])
+def test_stopped_resource_has_no_protection_to_show(
+    apply, server, tmp_path, subject, release
+):
+    apply(APP.replace("process", release))
+    commands = (f"{subject % 'stop'} --wait --yes", "status -o wide", "cluster health")
+
+    for each in console(server.path, tmp_path, *commands):
+        assert "failover waits" not in each.stdout + each.stderr
+        assert "PROTECTION" not in each.stdout + each.stderr
+
+    (status,) = console(server.path, tmp_path, "status -o json")
+    assert json.loads(status.stdout)["protection"][0]["stopped"]
+    (start,) = console(server.path, tmp_path, f"{subject % 'start'} --wait --yes")
+    assert start.code == 0
+    assert release == "fence" or "PROTECTION" not in start.stderr
 
 
 def test_earlier_warnings_stay_available(apply, server, tmp_path):

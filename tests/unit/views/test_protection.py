@@ -1,9 +1,11 @@
 """What operators are told about the protection of exclusive resources."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.model.configuration import Configuration
-from clusterd.model.resource import Clone, Release
+from clusterd.model.resource import Clone, Group, Release, Role
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import Admit, Configure, Evict, Finalize, SetHold
 from clusterd.state.local_view import LocalView
@@ -11,6 +13,7 @@ from clusterd.state.protection import with_settings_in_force
 from clusterd.state.vitals import VitalsResponse
 from clusterd.views.health import health_document
 from clusterd.views.protection import protection_documents
+from clusterd.views.protection_text import summaries
 from clusterd.views.status import status_document
 from tests.unit.state.log import DB, N1, N2, N3, a_primitive, admitted
 from tests.unit.state.protected import configure, finalized, running
@@ -204,3 +207,36 @@ def test_resource_that_needs_a_missing_fence_device_cannot_fail_over():
     assert problem["text"] == "db cannot fail over"
     assert "no fence device or usable watchdog" in problem["cause"]
     assert status(running(Release.STOP))["health"] == "OK"
+
+
+def test_resource_that_has_not_started_is_given_no_failover_wait():
+    (found,) = (e for e in checks(finalized(), "protection") if DB in e["text"])
+
+    assert found["text"].endswith("the failover wait is known after the start")
+
+
+def test_resource_that_cannot_be_frozen_is_said_to_be_killed():
+    ((text, _),) = summaries([protection(running(Release.PROCESS))])
+
+    assert "the processes are killed (release class process)" in text
+    assert "frozen" not in text
+
+
+@pytest.mark.parametrize(
+    ("stopped", "expected"), [("a", "abc"), ("b", "bc"), ("c", "c"), ("", "")]
+)
+def test_stop_of_a_group_member_covers_the_later_ones(stopped, expected):
+    members = [a_primitive(name, Release.PROCESS) for name in "abc"]
+    members = [
+        replace(each, meta=replace(each.meta, target_role=Role.STOPPED))
+        if each.name == stopped
+        else each
+        for each in members
+    ]
+    log = finalized()
+    group = Group(name="all", members=tuple(members))
+    log.put(Configure(text="", configuration=Configuration(resources=(group,))))
+
+    found = protection_documents(log.state, "fast")
+
+    assert [each["resource"] for each in found if "stopped" in each] == [*expected]

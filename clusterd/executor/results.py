@@ -60,7 +60,7 @@ def annotate_forced_stop(
     elif removed:
         force = f"ended {', '.join(removed)} by force"
     elif result.leftovers:
-        force = "could end nothing by force"
+        force = "failed to kill the resource"
     else:
         force = "found nothing to kill"
     result = replace(result, after_kill=removed != ())

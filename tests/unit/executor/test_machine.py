@@ -736,7 +736,7 @@ def test_forced_stop_is_retried_only_once() -> None:
         (
             (),
             ("process 7 (db)",),
-            "could end nothing by force; still present: process 7 (db)",
+            "failed to kill the resource; still present: process 7 (db)",
         ),
         (None, None, "tried to kill the resource's processes"),
     ],

@@ -6,13 +6,16 @@ from clusterd.model.constraint import Colocation, RuledLocation
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.reason import Reason, ScorePart, check_failure
+from clusterd.model.resource import Group, names_within
 from clusterd.model.rule_matching import expressions_in
 from clusterd.model.score import INFINITY, score_text
-from clusterd.model.status import HoldKind
+from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.policy.assign.colocation_lists import this_with
 from clusterd.policy.assign.nodes import assigned_nodes
 from clusterd.policy.live.context import DecisionContext, base_name
 from clusterd.policy.live.failure_reasons import ban_text, open_failures, standby_text
 from clusterd.policy.live.holds import (
+    active_holds,
     cluster_maintenance,
     held_setting,
     hold_locations,
@@ -28,6 +31,12 @@ from clusterd.policy.world.score_label import Label
 _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56")
 """The rules by which a failure bans nodes."""
 _CHECK_AGENTS = ("ocf:clusterd:Check", "ocf:clusterd:Ping")
+
+
+def _requested(what: str, request: Hold | Move, rule: str) -> Reason:
+    """Return a reason such as `pinned to n2 by alice`; its source is the message."""
+    text = f"{what} by {request.author}" if request.author else what
+    return Reason(text=text, rule=rule, source=request.message)
 
 
 class PlacementReasons:
@@ -146,6 +155,11 @@ class PlacementReasons:
 
     def why_move(self, resource: Resource, current: Node, new: Node) -> Reason:
         """Return why a primitive moves from one node to another (PLC-33)."""
+        if self.unavailable(current) is None and (
+            reason := self._request(resource, current, new)
+            or self._forced_move(resource, current)
+        ):
+            return reason
         against = self.why_not_on(resource, current)
         if against is not None:
             return against
@@ -153,12 +167,65 @@ class PlacementReasons:
         there = resource.table.scores.get(new, 0)
         if there < INFINITY and (check := self.lost_preference(resource, current)):
             return check
-        if there > here:
-            scores = f"{score_text(there)} vs {score_text(here)}"
-            text = f"{new.name} scores higher ({scores})"
-        else:
-            text = f"{new.name} has fewer resources"
+        if there <= here:
+            return Reason(text=f"{new.name} has fewer resources", rule="PLC-33")
+        text = f"{new.name} is preferred"
+        if part := self._largest_gain(resource, current, new):
+            is_location = part.rule == "PLC-16" and part.what == "location"
+            cause = f"location {part.source}" if is_location else part.what
+            text += f": {cause}"
+        if there < INFINITY:
+            text += f" (score {score_text(there)} vs {score_text(here)})"
         return Reason(text=text, rule="PLC-33")
+
+    def _request(self, resource: Resource, current: Node, new: Node) -> Reason | None:
+        """Return the operator's move, pin or ban that makes a primitive move."""
+        state, names = self.context.state, (resource.top.id, base_name(resource))
+        top = state.configuration.top_of(base_name(resource))
+        moved = (
+            names_within(top) if isinstance(top, Group) and top.collocated else names
+        )
+        for move in state.status.moves:
+            is_meant = (
+                move.node == new.name if move.node else move.source == current.name
+            )
+            if is_meant and move.resource in moved and not move.is_promotion:
+                return _requested("requested", move, "PLC-33")
+        for hold in active_holds(state):
+            if hold.resource not in names or hold.is_promotion:
+                continue
+            if hold.kind is HoldKind.BAN and hold.node == current.name:
+                return _requested(f"banned from {current.name}", hold, "PLC-39")
+            if hold.kind is HoldKind.PIN and hold.node == new.name:
+                return _requested(f"pinned to {new.name}", hold, "PLC-33")
+        return None
+
+    def _forced_move(self, resource: Resource, current: Node) -> Reason | None:
+        """Return the mandatory colocation that is the first ban from `current`."""
+        if resource.table.scores.get(current, 0) > -INFINITY:
+            return None
+        bans = (p for p in self.parts(resource, current) if p.score <= -INFINITY)
+        ban = next(bans, None)
+        if ban is None or ban.rule != "PLC-48":
+            return None
+        for each in this_with(resource):
+            if each.id == ban.source:
+                partner = each.primary.id
+                text = f"it must run with {partner}"
+                if each.score < 0:
+                    text = f"it must not run with {partner}"
+                return Reason(text=text, rule="PLC-39", source=ban.source)
+        return None
+
+    def _largest_gain(
+        self, resource: Resource, current: Node, new: Node
+    ) -> ScorePart | None:
+        """Return the score component that favours `new` most, if any does."""
+        old = {(p.rule, p.source): p.score for p in self.parts(resource, current)}
+        parts = {(p.rule, p.source): p for p in self.parts(resource, new)}
+        gains = {key: part.score - old.get(key, 0) for key, part in parts.items()}
+        best = max(gains, key=gains.__getitem__, default=None)
+        return parts[best] if best is not None and gains[best] > 0 else None
 
     def stop_hold(self, resource: Resource) -> Reason | None:
         """Return the hold that keeps a primitive stopped, or None."""

@@ -71,9 +71,12 @@ def drop_in_directory(unit: str) -> Path:
 
 
 def real_name(unit: str) -> str:
-    """Resolve a unit alias (a symlink) to the unit's real name."""
+    """Resolve a unit alias (a symlink) to the unit's real name.
+
+    A masked unit is a symlink too, but keeps its name.
+    """
     file = find_unit(unit)
-    if file is None:
+    if file is None or not file.is_file():
         return unit
     instance = unit.rpartition(".")[0].partition("@")[2]
     return file.resolve().name.replace("@.", f"@{instance}.")

@@ -34,6 +34,17 @@ _PATTERNS = {
     "duration": (r"[0-9]+ *(us|usec|ms|msec|s|sec|m|min|h|hr)?|P.+", "a duration"),
 }
 
+_OTHER_NAMES = {
+    "cidr_netmask": "prefix",
+    "netmask": "prefix",
+    "ipv6addr": "ip",
+    "address": "ip",
+    "interface": "nic",
+    "iflabel": "label",
+    "network_namespace": "netns",
+}
+"""What the shipped agents call the parameters that other agents know by these names."""
+
 _DECLARED_TYPE_HINT = "it is passed on: many agents accept more than they declare"
 
 
@@ -107,11 +118,12 @@ def _unknown_agent(
 
 
 def _suggest_agents(agent: AgentName, known: list[str]) -> str | None:
-    """Suggest the agents with the most similar type, from any provider."""
+    """Suggest the agents with the most similar type, first those of its standard."""
     types = {each.rpartition(":")[2].lower(): each for each in known}
     near = get_close_matches(agent.type.lower(), types, n=1)
     if near:
         same = [each for each in known if each.lower().endswith(f":{near[0]}")]
+        same.sort(key=lambda each: not each.startswith(f"{agent.standard}:"))
         return f"did you mean {' or '.join(f'`{each}`' for each in same[:3])}?"
     return list_choices(known)
 
@@ -134,9 +146,15 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
                 Code.UNKNOWN_PARAMETER,
                 f"`{primitive.agent}` has no parameter `{name}`",
                 report.key_span_of("resources", primitive.name, "params", name),
-                name=name,
+                name=_intended_name(name, agent),
                 known=[each.name for each in agent.parameters],
             )
+
+
+def _intended_name(name: str, agent: AgentMetadata) -> str:
+    """Return the agent's own name for another agent's parameter; else `name`."""
+    other = _OTHER_NAMES.get(name)
+    return other if other and agent.parameter(other) is not None else name
 
 
 def _may_be_undeclared(agent: AgentName, name: str) -> bool:
@@ -171,7 +189,7 @@ def _check_inherited_names(
                 f"`{primitive.agent}` has no parameter `{name}`, which"
                 f" `{primitive.name}` gets from a rule, group or clone",
                 report.span_of("resources", primitive.name),
-                suggestion(name, known),
+                suggestion(_intended_name(name, agent), known),
             )
 
 

@@ -57,6 +57,7 @@ from clusterd.host.secret_files import (
     missing_secrets,
     read_secret,
 )
+from clusterd.host.unit_files import list_units
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.membership import Member, MemberState
@@ -247,10 +248,13 @@ class DaemonBackend:
             raise no_cluster()
         agents = self._engine.agents
         found = await agents.read(names)
+        installed = [*agents.installed()]
+        if any(e.standard == "systemd" and str(e) not in found.agents for e in names):
+            installed += (AgentName("systemd", "", each) for each in list_units())
         return InstalledAgents(
             metadata=found.agents,
             unusable=found.unusable,
-            names=tuple(map(str, agents.installed())),
+            names=tuple(map(str, installed)),
         )
 
     async def agents(

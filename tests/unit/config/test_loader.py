@@ -1,6 +1,7 @@
 """Loading YAML: defaults, agent metadata, ordering and constraints."""
 
 from clusterd.config.loader import Loaded, load
+from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.constraint import Colocation, Constraint, Location, Order, OrderKind
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
@@ -217,6 +218,32 @@ def test_installed_agents_are_suggested() -> None:
 
     hint = loaded.diagnostics[0].hint
     assert hint == "did you mean `ocf:clusterd:Dummy` or `ocf:heartbeat:Dummy`?"
+
+
+def test_agent_of_the_same_standard_is_suggested_first() -> None:
+    loaded = load(
+        'resources: {a: {agent: "systemd:postgres"}}',
+        file="c.yaml",
+        metadata={},
+        installed=["ocf:clusterd:PostgreSQL", "systemd:postgresql"],
+    )
+
+    assert loaded.diagnostics[0].hint.startswith("did you mean `systemd:postgresql`")
+
+
+def test_parameter_of_another_agent_is_translated_in_the_hint() -> None:
+    name = AgentName.parse("ocf:clusterd:VIP")
+    parameters = tuple(Parameter(name=each) for each in ("ip", "prefix", "netns"))
+    vip = AgentMetadata(name=name, parameters=parameters)
+    params = "{ip: 192.0.2.1, cidr_netmask: 24}"
+
+    loaded = load(
+        f'resources: {{a: {{agent: "{name}", params: {params}}}}}',
+        file="c.yaml",
+        metadata={str(name): vip},
+    )
+
+    assert loaded.diagnostics[0].hint == "did you mean `prefix`?"
 
 
 def test_secret_values_are_not_shown_in_messages() -> None:

@@ -38,6 +38,7 @@ from clusterd.state.resource_state import (
     why_unmanaged,
 )
 
+_BY_CAUTION = ("none", "kernel", "process", "stop", "node", "fence")
 _ADDRESS_PARAMETERS = ("ip", "address")
 _STATE_NAMES: tuple[tuple[Presence, ResourceStateName], ...] = (
     (Presence.BLOCKED, "blocked"),
@@ -199,7 +200,9 @@ def _group(group: Group, members: list[ResourceDocument]) -> ResourceDocument:
         "address": next((e["address"] for e in members if e["address"]), None),
         "since_wall": _latest(members),
         "note": "",
-        "release": members[0]["release"] if members else "none",
+        "release": max(
+            (each["release"] for each in members), key=_BY_CAUTION.index, default="none"
+        ),
         "members": members,
     }
 

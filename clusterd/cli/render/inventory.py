@@ -60,13 +60,14 @@ def render_nodes(
         "VERSION", "REASON",
     )  # fmt: skip
     is_mixed = len({each["version"] for each in nodes}) > 1  # Show only if mixed.
-    return table(
-        header, [_node_row(e, document, is_mixed=is_mixed) for e in nodes], width
-    )
+    # Only the responding node knows its lease. Without it, the column is left out.
+    no_lease = "-" if any(map(_lease, nodes)) else ""
+    rows = [_node_row(e, document, no_lease, is_mixed=is_mixed) for e in nodes]
+    return table(header, rows, width)
 
 
 def _node_row(
-    node: NodeDocument, document: StatusDocument, *, is_mixed: bool
+    node: NodeDocument, document: StatusDocument, no_lease: str, *, is_mixed: bool
 ) -> tuple[Cell, ...]:
     roles = ["coordinator"] if node["coordinator"] else []
     if node.get("remote"):  # Absent from older daemons.
@@ -82,7 +83,7 @@ def _node_row(
         "never" if age is None else f"{age:.1f}s",
         _since(node, document),
         ", ".join(roles),
-        _lease(node),
+        _lease(node) or no_lease,
         node["version"] if is_mixed else "",
         node["reason"],
     )

@@ -240,3 +240,12 @@ def test_stop_of_a_group_member_covers_the_later_ones(stopped, expected):
     found = protection_documents(log.state, "fast")
 
     assert [each["resource"] for each in found if "stopped" in each] == [*expected]
+
+
+def test_group_has_the_most_cautious_class_of_its_members():
+    log = finalized()
+    members = (a_primitive("a", Release.PROCESS), a_primitive("b", Release.STOP))
+    group = Group(name="all", members=members)
+    log.put(Configure(text="", configuration=Configuration(resources=(group,))))
+
+    assert status(log)["resources"][0]["release"] == "stop"

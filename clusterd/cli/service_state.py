@@ -1,10 +1,16 @@
-"""Add the daemon's systemd state to an "unreachable" error."""
+"""Add the daemon's systemd state to an "unreachable" error.
+
+The nodes of `clusterd try` have no systemd, so there it names that shell's commands.
+"""
 
 import dataclasses
+import os
 import shutil
 import subprocess
+from pathlib import Path
 
 from clusterd.api.protocol import Fault
+from clusterd.host.agent_files import TRIAL_VARIABLE
 
 _UNIT = "clusterd.service"
 _COMMAND_TIMEOUT = 0.5
@@ -13,6 +19,8 @@ _PROPERTIES = ("LoadState", "ActiveState", "SubState", "Result", "InvocationID")
 
 def add_service_state(error: Fault) -> Fault:
     """Return the error with the unit's state and its last logged error, if any."""
+    if os.environ.get(TRIAL_VARIABLE) and (socket := os.environ.get("CLUSTERD_SOCKET")):
+        return dataclasses.replace(error, hint=_trial_hint(Path(socket)))
     output = _command_output(
         "systemctl", "show", _UNIT, "--property", ",".join(_PROPERTIES)
     )
@@ -36,6 +44,16 @@ def add_service_state(error: Fault) -> Fault:
         state = f'{state}: "{last_error}"'
     text = f"{error.text}; {state}"
     return dataclasses.replace(error, text=text, hint=f"systemctl start {_UNIT}")
+
+
+def _trial_hint(socket: Path) -> str:
+    """Return how to go on without the node of `socket`, DIRECTORY/NODE/run/api.sock."""
+    node = socket.parent.parent
+    hint = f"if {node.name} is off, `power {node.name} on` starts it"
+    sockets = sorted(node.parent.glob(f"*/{socket.relative_to(node)}"))
+    if others := [each.parent.parent.name for each in sockets if each != socket]:
+        hint += f"; `{others[0]} status` asks {others[0]}"
+    return hint
 
 
 def _command_output(name: str, *args: str) -> str:

@@ -103,14 +103,20 @@ is_running() {
     return 1
 }
 
+# With this PID, clusterd notices a crash at once instead of at the next monitor.
+report_process() {
+    [ -n "$CLUSTERD_WATCH" ] && echo "$pid" >"$CLUSTERD_WATCH"
+    return 0
+}
+
 start() {
-    is_running && return 0
+    is_running && report_process && return 0
     mkdir -p "$HA_RSCTMP"
     # Use a new session and no inherited pipes, so that it outlives this script.
     setsid "$OCF_RESKEY_command" "$OCF_RESKEY_argument" </dev/null >/dev/null 2>&1 &
     pid=$!
     echo "$pid" >"$pidfile"
-    [ -n "$CLUSTERD_WATCH" ] && echo "$pid" >"$CLUSTERD_WATCH"
+    report_process
     for _ in 1 2 3 4 5 6 7 8 9 10; do
         is_running && return 0
         sleep 0.1
@@ -130,6 +136,7 @@ stop() {
 
 monitor() {
     is_running || return 7
+    report_process
 }
 
 validate() {

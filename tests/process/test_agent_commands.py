@@ -329,3 +329,26 @@ def test_missing_agent_file_exits_5() -> None:
 
     assert result.code == 5
     assert "/nowhere/Shop does not exist" in result.err
+
+
+def test_shell_template_reports_its_process_in_a_monitor(tmp_path: Path) -> None:
+    file, watch = tmp_path / "Shop", tmp_path / "watch"
+    agent("new", file, "--language", "shell")
+    environment = {
+        "PATH": os.environ["PATH"],
+        "HA_RSCTMP": str(tmp_path),
+        "OCF_RESOURCE_INSTANCE": "shop",
+        "CLUSTERD_WATCH": str(watch),
+    }
+
+    def run(action: str) -> None:
+        subprocess.run([file, action], env=environment, check=True)
+
+    run("start")
+    try:
+        started = watch.read_text()
+        watch.unlink()
+        run("monitor")
+        assert watch.read_text() == started
+    finally:
+        run("stop")

@@ -108,6 +108,12 @@ class UnitFacts:
     """Names one of the `daemons` that has exited while the unit was active."""
 
 
+def block_files(directory: Path) -> dict[str, Path]:
+    """Return the block file of each unit that is blocked in a directory of units."""
+    found = sorted(directory.glob(f"*.d/{_BLOCK_FILE}"))
+    return {each.parent.name.removesuffix(".d"): each for each in found}
+
+
 class UnitLease:
     """The block file and the record of one unit, under its configured full name."""
 

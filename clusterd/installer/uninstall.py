@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import shlex
 import socket
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -11,7 +12,8 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.daemon.paths import Paths
 from clusterd.host import guard_protocol, runner_protocol
 from clusterd.host.package_data import PackageData
-from clusterd.host.unit_files import is_systemd_running
+from clusterd.host.unit_files import RUNTIME_UNIT_DIRECTORY, is_systemd_running
+from clusterd.host.units import block_files
 from clusterd.installer.errors import InstallerError
 from clusterd.installer.install import ROOT, check_target
 from clusterd.installer.manifest import Manifest, write_entry
@@ -58,6 +60,13 @@ def uninstall(
     if is_live:
         systemctl("daemon-reload")
     report(f"kept the data in {paths.data} and {paths.secrets.parent}")
+    for unit, file in block_files(
+        root / RUNTIME_UNIT_DIRECTORY.relative_to(ROOT)
+    ).items():
+        report(
+            f"{unit} stays blocked until the next reboot. To start it, make sure that"
+            f" it runs on no other node, then: rm {shlex.quote(str(file))}"
+        )
 
 
 def check_idle(paths: Paths) -> None:

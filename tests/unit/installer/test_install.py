@@ -249,3 +249,15 @@ def test_masked_unit_is_reported_and_stays_masked(machine: Machine, *, force: bo
     assert "enabled clusterd-drain.service;" in report
     assert "edited" not in report + machine.uninstall()
     assert machine.unit.readlink() == Path("/dev/null")
+
+
+def test_uninstall_names_the_units_that_stay_blocked(machine: Machine) -> None:
+    machine.install()
+    drop_ins = machine.root / "run/systemd/system/nginx.service.d"
+    drop_ins.mkdir(parents=True)
+    (block := drop_ins / "clusterd-called-off-its-start").touch()
+
+    last = machine.uninstall().splitlines()[-1]
+
+    assert last.startswith("nginx.service stays blocked")
+    assert last.endswith(f"rm {block}")

@@ -137,7 +137,7 @@ def _successors(
     known = state.balancers[balancer.name]
     if holder is None or not known.switchovers:
         return set()
-    ended = with_overdue_report(state, balancer, holder, state.index)
+    ended, _ = with_overdue_report(state, balancer, holder, state.index)
     return {*ended.balancers[balancer.name].writers.items()} - {*known.writers.items()}
 
 

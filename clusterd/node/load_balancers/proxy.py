@@ -11,8 +11,10 @@ from functools import partial
 from clusterd.balancing.failures import SERVERS_MAX, unresolved_pools
 from clusterd.model.balancer_state import BalancerState, PoolFailure, ProxyReport
 from clusterd.model.format_changes import STALE_NAMES_FORMAT
+from clusterd.model.history import HistoryEntry
 from clusterd.model.load_balancer import Algorithm, LoadBalancer
 from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
 from clusterd.model.proxy import ProxySpec, ServerMode
 from clusterd.model.status import Operation
 from clusterd.node.effects import SyncProxy
@@ -104,6 +106,9 @@ class ProxySyncer:
         self._filter = FailureFilter()
         self._comparison = ProxyComparison()
         self._switchovers = SwitchoverTimer()
+        self._own_changes: list[HistoryEntry] = []
+        """The changes of writer that this node has made without the log."""
+        self._notes: list[Note] = []
         self._writers: Mapping[str, set[str]] = {}
         self._others: Mapping[NodeName, ProxyReport] = {}
         """The reports of the other nodes when the latest sync began."""
@@ -172,11 +177,19 @@ class ProxySyncer:
         call = proxy_call(state, balancer, self._node) if goal.started else None
         if call is not None:
             call = replace(call, operation="sync", timeout=SYNC_TIMEOUT)
+        events: list[HistoryEntry] = []
         if since := self._switchovers.abandoned(known, now):
-            ended = with_overdue_report(state, balancer, self._node, since)
+            ended, events = with_overdue_report(state, balancer, self._node, since)
             self._spec = proxy_spec(ended, balancer.name, self._node) or self._spec
+        self._notes += (_writer_note(e) for e in events if e not in self._own_changes)
+        self._own_changes = events
         spec = self._switchovers.begin_sync(self._spec, known, now)
         return SyncProxy(spec=spec, call=call)
+
+    def take_notes(self) -> list[Note]:
+        """Return the log lines of the syncs since the previous call."""
+        notes, self._notes = self._notes, []
+        return notes
 
     def on_synced(self, synced: ProxySynced, now: float) -> None:
         """Record the outcome of the running sync, and schedule the next one."""
@@ -338,3 +351,8 @@ def _check_interval(balancer: LoadBalancer) -> float | None:
         if pool.algorithm is Algorithm.SINGLE and pool.check is not None
     ]
     return max(DRAIN_POLL[0], min(intervals)) if intervals else None
+
+
+def _writer_note(event: HistoryEntry) -> Note:
+    text = f"{event.text}; this node ended the overdue switchover by itself"
+    return Note(name=event.kind, level=Level.NOTICE, text=text)

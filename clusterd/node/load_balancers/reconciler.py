@@ -217,7 +217,7 @@ class BalancerReconciler:
                 )
             )
         sync = syncer.next_sync(state, balancer, now, can_call=self._can_call(state))
-        return outputs if sync is None else [*outputs, sync]
+        return outputs if sync is None else [*outputs, *syncer.take_notes(), sync]
 
     def _remove_specs(self, state: Replicated) -> list[BalancerOutput]:
         """Remove the files of removed load balancers, once their proxy has stopped."""

@@ -97,13 +97,15 @@ def choose_writers(
 
 def with_overdue_report(
     state: Replicated, balancer: LoadBalancer, node: NodeName, since: int
-) -> Replicated:
-    """Return `state` as it would be if `node` had reported `since` as overdue."""
+) -> tuple[Replicated, list[HistoryEntry]]:
+    """Return the state and new history if `node` had reported `since` as overdue."""
     known = state.balancers[balancer.name]
     report = known.reports.get(node) or ProxyReport(started=0, attempted=0)
     reports = {**known.reports, node: replace(report, overdue=since)}
-    known, _ = choose_writers(state, balancer, replace(known, reports=reports), 0.0)
-    return replace(state, balancers={**state.balancers, balancer.name: known})
+    known, events = choose_writers(
+        state, balancer, replace(known, reports=reports), 0.0
+    )
+    return replace(state, balancers={**state.balancers, balancer.name: known}), events
 
 
 def _is_switching(

@@ -248,6 +248,9 @@ def test_survivor_of_a_pair_ends_a_switchover_without_quorum():
     ready = [name for name, mode in proxy.modes.items() if mode.value == "ready"]
     assert (ready, proxy.written.paused) == (["http/10.0.0.3:80"], ())
     assert proxy.cut == ["http/10.0.0.2:80"]
+    world.run(3.0)
+    (logged,) = (e for _, _, e in world.notes if "overdue switchover" in e.text)
+    assert logged.text.startswith("10.0.0.3:80 is now the only server")
 
     world.start(other(holder))
     world.run(10.0)

@@ -10,7 +10,7 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Release
-from clusterd.model.result import OperationResult
+from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, Operation
 from clusterd.state.command import (
     Admit,
@@ -201,6 +201,22 @@ def optimistic_release() -> FakeBackend:
 
     backend = Reporting.with_nodes("n1", "n2", "n3", text="")
     configure(backend, FIRST_TEXT, "alice", "")
+    return backend
+
+
+def degraded() -> FakeBackend:
+    """Return a cluster in which the monitor of `data` reports a degraded state."""
+
+    class Reporting(FakeBackend):
+        def _result(self, operation: Operation) -> OperationResult:
+            result = super()._result(operation)
+            if operation.instance == "data" and operation.interval:
+                return replace(result, code=ExitCode.DEGRADED, reason="nearly full")
+            return result
+
+    backend = Reporting.with_nodes("n1", "n2", "n3", text="")
+    monitored = "  data:\n    operations: {monitor: {interval: 10s}}\n"
+    configure(backend, FIRST_TEXT.replace("  data:\n", monitored), "alice", "")
     return backend
 
 

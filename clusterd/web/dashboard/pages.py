@@ -157,10 +157,17 @@ async def _node(name: str, page: PageContext) -> Content:
     if node is None:
         return _not_found("node", name)
     can_fail = node["member_state"] == "online" and status["quorum"]["has"]
+    degraded = [
+        each
+        for each in status["problems"]
+        if each["kind"] == "resource-degraded" and name in each.get("hosts", ())
+    ]
     problems = [
         each
         for each in status["problems"]
-        if each["what"] == f"node {name}" or name in each.get("nodes", ())
+        if each["what"] == f"node {name}"
+        or name in each.get("nodes", ())
+        or each in degraded
     ]
     running = (e for e in leaf_resources(status["resources"]) if name in e["nodes"])
     variables = {
@@ -170,6 +177,7 @@ async def _node(name: str, page: PageContext) -> Content:
         "holds": [each for each in status["holds"] if each["node"] == name],
         "failures": [each for each in status["failures"] if each["node"] == name],
         "listing": page.selection.apply(running, lambda e: f"{e['name']} {e['agent']}"),
+        "degraded": {each["what"] for each in degraded},
         "can_fail": can_fail,
         "simulation": await simulate_failure(page, name)
         if can_fail and page.may_operate

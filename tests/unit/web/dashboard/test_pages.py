@@ -396,6 +396,21 @@ def test_stopped_cluster_shows_who_asked_and_why(tmp_path):
         assert words in text(page, "holds")
 
 
+def test_node_page_marks_a_resource_that_is_degraded_there(tmp_path):
+    with serve_site(scenes.degraded(), tmp_path) as site:
+        reader = site.client(Role.READ)
+        pages = [load(reader, f"/nodes/{name}") for name in ("n1", "n2", "n3")]
+
+    (page,) = (each for each in pages if "data is degraded" in text(each))
+    assert "Degraded" in text(page, "row-data")
+    assert "Degraded" not in "".join(text(e) for e in pages if e is not page)
+
+
+def test_fail_counts_have_a_legend(sites):
+    assert "∞" in text(load(sites("failing"), "/"), "fail-count-key")
+    assert "fail count" not in text(load(sites("healthy"), "/"))
+
+
 def test_resource_that_may_run_twice_is_shown_before_the_details(sites, tmp_path):
     with serve_site(scenes.optimistic_release(), tmp_path) as site:
         reader = site.client(Role.READ)

@@ -10,7 +10,18 @@ import os
 import signal
 
 from clusterd.ocf.call import Call
-from clusterd.ocf.process import Process, exit_status, markers
+from clusterd.ocf.process import (
+    MARK,
+    NODE_MARK,
+    Process,
+    children,
+    environment_of,
+    exit_status,
+    mark_of,
+    marked,
+    markers,
+    read_text,
+)
 from clusterd.ocf.which import find_program
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
@@ -29,6 +40,19 @@ def stand_by(call: Call) -> "NoReturn":
     with contextlib.suppress(FileExistsError):
         os.symlink(find_program("sleep") or "/bin/sleep", link)  # noqa: PTH211  # pathlib costs 9 ms.
     os.execve(link, ("sleep", "infinity"), markers(call))  # noqa: S606  # No shell.
+
+
+def unrecorded_process(call: Call) -> Process | None:
+    """Return the main process whose record was deleted, found by its placeholder.
+
+    Without the marker of the node, it could be that of another node on this kernel.
+    """
+    node = call.environment.get(NODE_MARK)
+    for each in marked(f"{MARK}={mark_of(call)}") if node else ():
+        is_parent = read_text(f"/proc/{each.pid}/comm").strip() == NAME
+        if is_parent and f"{NODE_MARK}={node}" in environment_of(each.pid):
+            return next(children(each), None)
+    return None
 
 
 def end_of(process: Process) -> str:

@@ -129,6 +129,15 @@ def parent_of(process: Process) -> int:
     return int(fields[_PARENT]) if is_same else 0
 
 
+def children(parent: Process) -> "Iterator[Process]":
+    """Yield the children of a process, including zombies."""
+    for entry in os.listdir("/proc"):  # noqa: PTH208  # pathlib costs 9 ms.
+        fields = _stat(int(entry)) if entry.isdigit() else []
+        if fields and int(fields[_PARENT]) == parent.pid:
+            started, session = int(fields[_STARTED]), int(fields[_SESSION])
+            yield Process(int(entry), started, parent.boot, session)
+
+
 def relatives(call: Call, process: Process) -> list[Process]:
     """Return the running processes in the session of `process`, including itself.
 

@@ -181,6 +181,10 @@ class Service:
         )
 
         process = recall(self._call)
+        if process is None and self._call.action == "stop":
+            from clusterd.ocf.parent import unrecorded_process  # noqa: PLC0415  # See above.
+
+            process = unrecorded_process(self._call)
         if process is not None:
             kill_at = None if kill_after is None else time.monotonic() + kill_after
             known = relatives(self._call, process)

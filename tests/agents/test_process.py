@@ -13,7 +13,7 @@ from secrets import token_hex
 
 import pytest
 
-from clusterd.ocf.process import MARK, identify, marked
+from clusterd.ocf.process import MARK, NODE_MARK, identify, marked
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
@@ -46,6 +46,22 @@ def test_start_and_monitor_require_the_checked_file(
 
     assert (started.code, was_ready) == (0, True)
     assert (monitored.code, str(ready) in monitored.reason) == (1, True)
+
+
+def test_stop_ends_the_process_of_its_node_after_the_state_was_deleted(
+    daemon: Resource,
+) -> None:
+    own = replace(daemon, instance=f"r{token_hex(4)}", extra={NODE_MARK: "1-own"})
+    other = replace(own, extra={NODE_MARK: "1-other"})
+    assert own.run("start").code == 0
+    for each in own.directory.iterdir():
+        each.unlink()
+
+    assert other.run("stop").code == 0
+    spared = marked(f"{MARK}={own.instance}")
+    assert own.run("stop").code == 0
+
+    assert (len(spared), marked(f"{MARK}={own.instance}")) == (2, [])
 
 
 KILLED_AT = """

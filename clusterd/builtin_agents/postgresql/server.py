@@ -214,7 +214,7 @@ def last_error(instance: Instance) -> str:
 def stop_server(call: Call, files: Installation) -> None:
     """End the main process and any server on the data directory. Raises Failed."""
     main, service = recall(call), Service(call)
-    if running_server(call) is None:
+    if main is not None and running_server(call) is None:
         service.stop(polite=(), kill_after=0.0)
     first = files.read("postmaster.pid").partition("\n")[0]
     processes = files.processes()

@@ -106,6 +106,15 @@ def with_request(
     return replace(command, set_holds=tuple(added), ended_holds=tuple(ended))
 
 
+def texts_in_force(state: Replicated) -> Iterator[str]:
+    """Yield the latest configuration text, then those that only a hold has edited."""
+    edited_at = {each.since_wall for each in setting_holds(state.status.holds)}
+    for version in reversed(state.versions):
+        yield version.text
+        if version.wall not in edited_at:
+            return
+
+
 def undo_command(command: Configure) -> str:
     """Return the command line that undoes the request; "" if it changes no hold."""
     holds = command.set_holds or command.ended_holds

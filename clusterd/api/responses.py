@@ -65,6 +65,7 @@ class ComparisonDocument(TypedDict):
     `summary` lists the actions the cluster would take, or is null if the planner did
     not respond. `not_compared` lists the secret parameters ignored for role `read`.
     `api_load_balancers` lists those of the Octavia API, which stay as they are.
+    `removes_most`: the text lacks most of the resources, so it may be a fragment.
     """
 
     ok: bool
@@ -77,6 +78,7 @@ class ComparisonDocument(TypedDict):
     protection_changed: NotRequired[list[str]]
     api_load_balancers: NotRequired[list[str]]
     configuration: NotRequired[Json]
+    removes_most: NotRequired[bool]
 
 
 class ApplyAnswer(ComparisonDocument):

@@ -77,6 +77,10 @@ class ApplyAnswer(ComparisonDocument):
     settled: NotRequired[bool | None]
 
 
+_REPLACES_ALL = (
+    "The file replaces the whole configuration, so this removes most resources. To add"
+    " to the configuration instead, use: clusterctl config edit"
+)
 REBASES_MAX = 5
 """How often a change is rebased onto concurrent changes before giving up."""
 
@@ -132,6 +136,8 @@ class _ApplyRequest:
         shown = response.copy()
         shown["diagnostics"] = self._relocate(warnings)
         show_comparison(session, shown)
+        if self._file is not None and response.get("removes_most"):
+            session.inform(_REPLACES_ALL)
 
     def _relocate(self, found: list[DiagnosticDocument]) -> list[DiagnosticDocument]:
         return found if self._file is None else self._file.relocate(found)
@@ -300,6 +306,8 @@ def _report_result(
         session.print_document(ApplyAnswer, {**response, "settled": settled})
     elif response["changed"]:
         applied = f"Configuration v{response['version']} applied"
+        if not response["changes"] and "undo" not in response and response["base"]:
+            applied += f", with the same settings as v{response['base']}"
         if waited is None:
             session.write(f"{applied}.")
         elif waited.failures() or waited.left_running:

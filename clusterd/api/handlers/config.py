@@ -33,6 +33,7 @@ from clusterd.api.errors import RequestRefusedError, request_error, usage_error
 from clusterd.api.held_settings import (
     HoldRequest,
     Verb,
+    texts_in_force,
     undo_command,
     warn_about_holds,
     with_request,
@@ -281,13 +282,13 @@ async def apply_config(
     command = with_request(state, command, request)
     loaded = warn_about_holds(loaded, file or _UNNAMED, state, command, request)
     old = declared_configuration(state)
-    if (
+    is_unchanged = (
         with_holds(new, state.status.holds) == old
         and not (command.adopted or command.set_holds or command.ended_holds)
         and _declarations(new) == _declarations(old)
-        and state.versions
-        and text == state.versions[-1].text
-    ):
+        and text in texts_in_force(state)
+    )
+    if is_unchanged and (not dry_run or text == state.versions[-1].text):
         return _unchanged(_comparison(state, loaded, ok=True), state)
     response = await _preview(
         context, state, loaded, command, with_configuration=with_configuration
@@ -518,6 +519,8 @@ async def _preview(
     response = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
     if kept := api_owned(simulated):
         response["api_load_balancers"] = [*kept]
+    if _removes_most(declared_configuration(state), new):
+        response["removes_most"] = True
     if secret:
         response["not_compared"] = sorted(secret)
     timing = context.backend.live().timing
@@ -532,6 +535,12 @@ async def _preview(
         whole = merge(held, owned) if kept else held
         response["configuration"] = to_data(whole, Configuration)
     return response
+
+
+def _removes_most(old: Configuration, new: Configuration) -> bool:
+    """Tell whether `new` has resources, but lacks more than half of those in `old`."""
+    before, after = ({each.name for each in one.primitives()} for one in (old, new))
+    return bool(after) and 2 * len(before - after) > len(before)
 
 
 async def _secret_names(context: RequestContext, state: Replicated) -> set[str]:

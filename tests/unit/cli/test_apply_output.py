@@ -145,3 +145,39 @@ def test_warnings_are_printed_if_an_error_replaces_the_json_document(server, tmp
 
     assert (result.code, "error" in json.loads(result.stdout)) == (124, True)
     assert WARNING in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("kept", "is_fragment"), [("", True), ("a", True), ("ab", False), ("abc", False)]
+)
+def test_file_that_removes_most_resources_is_pointed_out(apply, kept, is_fragment):
+    def site(names):
+        return "resources:\n" + "".join(OTHER.replace("other", e) for e in names)
+
+    apply(site("abc"))
+
+    output = apply(site(f"{kept}z"), "--dry-run").stderr
+
+    assert ("replaces the whole configuration" in output) == is_fragment
+
+
+def test_unchanged_file_creates_no_version_after_a_stop(apply, server, tmp_path):
+    apply(APP + OTHER)
+    for name in ("app", "other"):
+        server.backend.wall += 1.0
+        console(server.path, tmp_path, f"resource stop {name}")
+    version = server.backend.replicated.version
+
+    result = apply(APP + OTHER)
+
+    assert f"v{version} is unchanged" in result.stdout
+    assert "`app` stays stopped" in result.stderr
+
+
+def test_version_with_only_a_new_comment_is_explained(apply):
+    apply(APP)
+    version = int(json.loads(apply(APP, "-o json").stdout)["version"])
+
+    output = apply(f"# A comment.\n{APP}").stdout
+
+    assert f"v{version + 1} applied, with the same settings as v{version}" in output

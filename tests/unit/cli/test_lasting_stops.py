@@ -43,7 +43,7 @@ class Site:
 
     def __init__(self, server, folder):
         self.server, self.backend, self.folder = server, server.backend, folder
-        self.apply()
+        self.apply(f"{SITE}# This comment makes a later apply of SITE a new version.\n")
 
     def run(self, line, code=0):
         (result,) = console(self.server.path, self.folder, line)

@@ -32,6 +32,8 @@ from clusterd.views.problem_document import problem
 ATTRIBUTE = "clusterd-expiry"
 WARNING_DAYS = 14
 """ACME clients renew 30 days before the end, so this leaves them time to retry."""
+_SHORTEST_WARNING = 3 * 86_400.0
+"""Seconds, whatever the lifetime: the warning must outlast a weekend."""
 _REPORTED_MAX = 500
 _LAST_WALL = 253_402_300_799.0
 """The end of the year 9999, and of what `datetime` can represent."""
@@ -172,7 +174,7 @@ def _verdict(validity: Validity, now_wall: float) -> tuple[Severity, str] | None
         return "error", "has expired"
     if now_wall < validity.begins_wall:
         return "error", "is not valid yet"
-    if is_expiring(left, validity.lifetime, WARNING_DAYS):
+    if left <= _SHORTEST_WARNING or is_expiring(left, validity.lifetime, WARNING_DAYS):
         return "warning", f"expires in {days_text(left)}"
     return None
 

@@ -100,7 +100,10 @@ def balancer_problems(
             failure = failures.get(pool.name)
             if not has_usable_server(state, known, pool, failing):
                 entry = _unserved(balancer, pool, _why_unserved(state, known, pool))
-                if _is_emptied_on_purpose(state, known, pool, resources):
+                is_failing = failure is not None and failure.is_total
+                if not is_failing and _is_emptied_on_purpose(
+                    state, known, pool, resources
+                ):
                     entry["requested"] = True
             elif failure is not None and failure.is_total:
                 entry = _unserved(balancer, pool, _describe(failure))
@@ -161,31 +164,6 @@ def _is_coming_up(
     if ready or any(each.is_held for each in servers):
         return False
     return any(work.brings_up(each, pool) for each in pool.members if each.weight)
-
-
-def has_pool_outage(
-    state: Replicated, resources: Sequence[ResourceDocument], work: PlannedWork
-) -> bool:
-    """Tell whether a running load balancer has no server for a pool that it uses.
-
-    An outage that an operator caused does not count: by a drain, or by disabling the
-    pool's resources. Nor does one of planned work.
-    """
-    for balancer, known in _balancers(state):
-        if not proxy_nodes(state, balancer, known):
-            continue
-        failing = failing_servers(state, balancer, known)
-        failures = _pool_failures(state, balancer, known)
-        for pool in _used_pools(balancer):
-            failure = failures.get(pool.name)
-            is_total = failure is not None and failure.is_total
-            if not is_total and has_usable_server(state, known, pool, failing):
-                continue
-            if _is_coming_up(state, known, pool, failing, failure, work=work):
-                continue
-            if is_total or not _is_emptied_on_purpose(state, known, pool, resources):
-                return True
-    return False
 
 
 def _is_emptied_on_purpose(

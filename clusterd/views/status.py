@@ -46,7 +46,6 @@ from clusterd.views.legacy_text import entry_operation, entry_subjects
 from clusterd.views.load_balancers import (
     describe_wait,
     drain_documents,
-    has_pool_outage,
 )
 from clusterd.views.outages import is_down
 from clusterd.views.pair import (
@@ -110,7 +109,8 @@ def _status_document(
         found += provider_token_problems(replicated, now_wall)
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found += difference_problems(replicated)
-    health = _health(present, local, resources, found, work)
+    found = _with_outages(present, resources, found, now_wall)
+    health = _health(local, found, work)
     steps = [each for each in found if _is_step(each)]
     found = [_softened(each) for each in sorted(found, key=_rank) if not _is_step(each)]
     is_active = bool(steps) or is_recovering(replicated, local)
@@ -199,11 +199,7 @@ _described: IdentityCache[Replicated, list[ResourceDocument]] = IdentityCache(
 
 
 def _health(
-    state: Replicated,
-    local: LocalView,
-    resources: list[ResourceDocument],
-    found: list[ProblemDocument],
-    work: PlannedWork,
+    local: LocalView, found: list[ProblemDocument], work: PlannedWork
 ) -> Health:
     if local.diverged or local.removal:
         return "FAILED"
@@ -211,22 +207,36 @@ def _health(
         return "UNKNOWN" if work.is_restarting else "FAILED"
     if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"
-    pairs = zip(state.configuration.resources, resources, strict=True)
-    retried = failed_starts(state)
-    steps = {each["what"] for each in found if _is_step(each)}
-    steps -= {e["what"] for e in found if "planned" not in e and e["kind"] in _OUTAGES}
-    if any(
-        is_down(resource, document, state, retried, work.now_wall)
-        for resource, document in pairs
-        if resource.name not in steps
-    ):
-        return "FAILED"
-    kinds = {each["kind"] for each in found if "planned" not in each}
-    if "resource-commits-blocked" in kinds or has_pool_outage(state, resources, work):
-        return "FAILED"
-    if any(is_outage(each) or is_expiry_outage(state, each) for each in found):
+    if any("outage" in each for each in found):
         return "FAILED"
     return "DEGRADED" if found else "OK"
+
+
+def _with_outages(
+    state: Replicated,
+    resources: list[ResourceDocument],
+    found: list[ProblemDocument],
+    now_wall: float,
+) -> list[ProblemDocument]:
+    """Add the key `outage` to the problems because of which clients are not served."""
+    pairs = zip(state.configuration.resources, resources, strict=True)
+    retried = failed_starts(state)
+    down = {r.name for r, e in pairs if is_down(r, e, state, retried, now_wall)}
+
+    def is_unserved(entry: ProblemDocument) -> bool:
+        kind = entry["kind"]
+        if kind in _OUTAGES:
+            return not down.isdisjoint(entry.get("resources", [entry["what"]]))
+        if kind in ("resource-commits-blocked", "pool-unavailable"):
+            return "requested" not in entry
+        return is_outage(entry) or is_expiry_outage(state, entry)
+
+    return [
+        {**each, "outage": True}
+        if "planned" not in each and is_unserved(each)
+        else each
+        for each in found
+    ]
 
 
 def is_recovering(replicated: Replicated, local: LocalView) -> bool:

@@ -130,7 +130,8 @@ def test_warning_becomes_an_outage_and_ends_with_the_renewal(site, name, noun):
     ("name", "text", "health"),
     [
         ("pem", pem(15), "OK"),
-        ("pem", pem(3, begin=-3), "OK"),
+        ("pem", pem(4, begin=-3), "OK"),
+        ("pem", pem(3, begin=-0.1), "DEGRADED"),
         ("pem", pem(1, begin=-5), "DEGRADED"),
         ("pem", pem(90, begin=1), "FAILED"),
         ("pem", pem(90, issuer="ca") + pem(-1, "ca", "root"), "FAILED"),

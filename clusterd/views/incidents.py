@@ -2,12 +2,14 @@
 
 The log does not record causality, so it is inferred from the transition id, from the
 lost node, and otherwise from closeness in time. The cluster's retries of one operation
-form one incident, however long the pauses between them are.
+form one incident, however long the pauses between them are. So do the failures of a
+restart loop, and the loss and return of a node.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from clusterd.model.backoff import MAX_PAUSE, STABLE_AFTER
 from clusterd.model.names import InstanceName, history_name
 from clusterd.model.reason import is_check_failure
 from clusterd.state.documents import HistoryDocument, IncidentDocument
@@ -16,6 +18,8 @@ from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 INCIDENT_GAP = 2.0
 """Seconds without an event after which the next one starts a new incident."""
+_LOOP_GAP = STABLE_AFTER + MAX_PAUSE
+"""Seconds within which another failed monitor continues the incident of a resource."""
 
 _CONSEQUENCES = frozenset(
     {
@@ -27,7 +31,7 @@ _CONSEQUENCES = frozenset(
 )
 _WITHOUT_CONSEQUENCES = frozenset({"observed", "repaired"})
 _SUCCESS_KINDS = frozenset({"started", "stopped", "promoted", "demoted", "reloaded"})
-_RELEASE_KINDS = frozenset({"node-released", "node-cleared"})
+_AFTER_LOSS = frozenset({"node-released", "node-cleared", "node-online"})
 
 
 @dataclass
@@ -40,6 +44,8 @@ class _Incident:
     lost: set[str] = field(default_factory=set)
     nodes: set[str] = field(default_factory=set)
     """The nodes that its causes are about."""
+    failed: dict[tuple[str, str], float] = field(default_factory=dict)
+    """By operation and primitive, the time of the last failure that is a cause."""
 
     def add(self, entry: HistoryDocument) -> None:
         """Append the next entry."""
@@ -49,6 +55,10 @@ class _Incident:
             self.transitions.add(entry["transition"])
         if entry["kind"] == "node-lost":
             self.lost.add(entry["node"])
+        elif entry["kind"] == "node-online":
+            self.lost.discard(entry["node"])
+        elif entry["kind"] == "failed" and _is_cause(entry):
+            self.failed[_task(entry)] = entry["at_wall"]
         if entry["node"] and _is_cause(entry):
             self.nodes.add(entry["node"])
 
@@ -106,10 +116,13 @@ def _find_incident(
     entry: HistoryDocument, found: list[_Incident], latest: _Incident | None
 ) -> _Incident | None:
     """Return the incident that `entry` belongs to; None if it starts a new one."""
+    task = _task(entry) if entry["kind"] == "failed" and _is_cause(entry) else None
     for each in reversed(found):
         if entry["transition"] in each.transitions:
             return each
-        if entry["kind"] in _RELEASE_KINDS and entry["node"] in each.lost:
+        if entry["kind"] in _AFTER_LOSS and entry["node"] in each.lost:
+            return each
+        if task in each.failed and entry["at_wall"] - each.failed[task] <= _LOOP_GAP:
             return each
     if (
         latest is None
@@ -168,6 +181,12 @@ def _cause_key(entry: HistoryDocument) -> tuple[str, str, int]:
 def _document(incident: _Incident) -> IncidentDocument:
     entries = incident.entries
     cause = next(filter(_is_cause, entries), None) or _retry_summary(entries)
+    if cause["kind"] == "failed" and _is_cause(cause):
+        task = operation, name = _task(cause)
+        alike = [e for e in entries if e["kind"] == "failed" and _task(e) == task]
+        if alike[-1]["at_wall"] - cause["at_wall"] > INCIDENT_GAP:
+            text = f"{operation} of {name} failed {len(alike)} times"
+            cause = {**alike[-1], "text": text}
     start = min(each["at_wall"] for each in entries)
     return {
         "id": entries[0]["index"],

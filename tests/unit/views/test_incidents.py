@@ -158,3 +158,30 @@ def test_score_set_by_an_agent_is_no_headline_but_an_operators_attribute_is() ->
     headlines = [each["what"] for each in incidents(events)]
 
     assert headlines == ["node-online", "decided", "attribute"]
+
+
+def test_return_of_a_node_and_its_starts_belong_to_the_incident_of_its_loss() -> None:
+    events = [
+        _entry(1, "node-lost", node="n1"),
+        _entry(50, "configured"),
+        _entry(900, "node-online", node="n1"),
+        _entry(900.5, "started", transition="2-1"),
+        _entry(2000, "node-lost", node="n1"),
+    ]
+
+    assert _kinds(events) == [
+        ["node-lost", "node-online", "started"],
+        *(["configured"], ["node-lost"]),
+    ]
+
+
+def test_restart_loop_is_one_incident() -> None:
+    events = [
+        _entry(at, "failed", f"monitor of {name} failed on n1", resource=name)
+        for at, name in ((1, "db"), (9, "db"), (20, "web"), (80, "db"), (500, "db"))
+    ]
+
+    assert [each["what"] for each in incidents(events)] == [
+        "monitor of db failed 3 times",
+        *("monitor of web failed on n1", "monitor of db failed on n1"),
+    ]

@@ -27,7 +27,7 @@ from clusterd.model.attribute import AttributeKind
 from clusterd.model.configuration import Configuration, NodeKind
 from clusterd.model.constraint import RuledLocation
 from clusterd.model.exclusive import lease_loss_policies
-from clusterd.model.format_changes import SELF_RESET_FORMAT
+from clusterd.model.format_changes import INCIDENT_ALERTS_FORMAT, SELF_RESET_FORMAT
 from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import (
     Member,
@@ -59,6 +59,8 @@ from clusterd.state.formats import (
 )
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.views.alerts.messages import INCIDENTS
+from clusterd.views.alerts.senders import configured_alerts
 from clusterd.views.pair import (
     TIEBREAKER_UNUSED,
     failover_obstacle,
@@ -235,6 +237,21 @@ def check_load_balancers(
         subjects = [f"`load-balancers`: `{each.name}`" for each in new.load_balancers]
         subjects += [] if new.balancer_api is None else ["`load-balancer-api`"]
     errors = [f"{each} needs a finalized upgrade" for each in subjects]
+    return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
+
+
+def check_alerts(loaded: Loaded, text: str, file: str, log_format: int) -> Loaded:
+    """Reject `events: incidents` while the sender may be a daemon that ignores it."""
+    if (new := loaded.configuration) is None or log_format >= INCIDENT_ALERTS_FORMAT:
+        return loaded
+    errors = [
+        f"resource `{alert.name}`: `events: {INCIDENTS}` needs a finalized upgrade"
+        for alert in configured_alerts(new)
+        if any(
+            INCIDENTS in e.get("events", "").split()
+            for e in possible_params(new, alert)
+        )
+    ]
     return add_diagnostics(loaded, text, file, Code.BAD_VALUE, errors, _FINALIZE_HINT)
 
 

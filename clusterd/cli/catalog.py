@@ -65,6 +65,7 @@ SECTIONS = {
         "ui": ("user_token:ui", "Print a login link for the dashboard."),
     },
     "Diagnostics": {
+        "alert": ("alert:alert", "Send a test alert."),
         "log": ("history:log", "Show the journal of the local daemon."),
         "metrics": ("history:metrics", "Print this node's Prometheus metrics."),
         "report": ("report:report", "Collect a diagnostic archive."),

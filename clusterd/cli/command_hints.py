@@ -2,7 +2,7 @@
 
 EQUIVALENTS = {
     "acl": "user",
-    "alert": "resource create NAME clusterd:Alert",
+    "alert create": "resource create NAME clusterd:Alert events=incidents",
     "apply": "config apply",
     "booth": "ticket",
     "check": "status --check",

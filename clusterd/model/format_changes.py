@@ -193,3 +193,6 @@ refused."""
 OUTDATED_SERVERS_FORMAT = 6
 """Any instance can add servers to `outdated` in its replication record. Before, one
 that was restored from a backup still counted as having its commits."""
+INCIDENT_ALERTS_FORMAT = 6
+"""Every full member can send the alerts of `events: incidents`. Before, an old daemon
+sends nothing for that value."""

@@ -312,6 +312,7 @@ class ProblemDocument(TypedDict):
     `planned` is present while planned work explains it; alerts skip such an entry.
     `requested` is present if an operator's request has caused it; alerts then wait.
     `hosts` is present if `what` is a resource that has the problem on those nodes.
+    `outage` is present if clients are not served, which makes the health `FAILED`.
     """
 
     kind: NotRequired[ProblemKind]
@@ -327,6 +328,19 @@ class ProblemDocument(TypedDict):
     last_known: NotRequired[bool]
     planned: NotRequired[bool]
     requested: NotRequired[bool]
+    outage: NotRequired[bool]
+
+
+class DeliveryDocument(TypedDict):
+    """The result of a test alert; `error` is empty if the receiver has accepted it.
+
+    `receiver` is `url`, `command` or a mail address; empty if `node` did not try.
+    """
+
+    alert: str
+    node: str
+    receiver: str
+    error: str
 
 
 class OperationDocument(TypedDict):

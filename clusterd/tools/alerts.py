@@ -1,8 +1,8 @@
 """`clusterd_alerts`: deliver the history's events and failovers for an `Alert`.
 
 Each target's position in the history is stored as a cluster attribute, so delivery
-resumes on another node after a failover. No event is skipped, but one may be delivered
-twice. The daemons send the problems; see `views.alerts.problems`.
+resumes on another node after a failover. The failover skips no event, but one may be
+delivered twice. The daemons send the problems; see `views.alerts.problems`.
 """
 
 import sys
@@ -19,13 +19,17 @@ from clusterd.tools.alert_targets import deliver
 from clusterd.tools.call import Call
 from clusterd.views.alerts.failovers import FailoverFinder
 from clusterd.views.alerts.messages import (
+    INCIDENTS,
     PROBLEM,
-    TARGETS,
     AlertDocument,
+    distinct,
     is_position_entry,
+    parameter_of,
     position_names,
+    targets_of,
 )
 from clusterd.views.alerts.outbox import Outbox
+from clusterd.views.alerts.repeats import RepeatFilter
 
 if TYPE_CHECKING:
     from clusterd.state.documents import HistoryDocument
@@ -56,8 +60,8 @@ def clusterd_alerts(call: Call) -> None:
         if error := deliver(alert, target, params):
             _log_error(f"cannot deliver to `{target}`: {error}")
         with lock:
-            errors[target] = error and f"`{target}`: {error}"
-            if text := "; ".join(filter(None, errors.values())):
+            errors[target] = error and f"`{parameter_of(target)}`: {error}"
+            if text := "; ".join(distinct(errors.values())):
                 Path(params["trouble"]).write_text(text)
             else:
                 Path(params["trouble"]).unlink(missing_ok=True)
@@ -69,11 +73,11 @@ def clusterd_alerts(call: Call) -> None:
         except Exception as error:  # noqa: BLE001  # The monitor must find it stopped.
             crash.set_exception(error)
 
-    targets = [each for each in TARGETS if params.get(each)]
+    targets = targets_of(params)
     names = position_names(call.agent, targets)
     client = LocalClient(call.api.path, f"agent {call.agent}")
-    for target, name in names.items():
-        kinds = frozenset(params["events"].split())
+    kinds = frozenset(params["events"].split())
+    for target, name in names.items() if kinds != {INCIDENTS} else ():
         positions = name, names[targets[0]]
         follower = EventFollower(client, positions, kinds, partial(send, target))
         threading.Thread(target=follow, args=(follower,), daemon=True).start()
@@ -103,7 +107,9 @@ class EventFollower:
         self._read_index = 0
         self._failovers = FailoverFinder()
         # A filter without problems may be older than merged messages.
-        self._outbox = Outbox[tuple[int, int]](merges=PROBLEM in kinds)
+        has_problems = not kinds.isdisjoint((PROBLEM, INCIDENTS))
+        self._outbox = Outbox[tuple[int, int]](merges=has_problems)
+        self._repeats = RepeatFilter() if has_problems else None
 
     def run(self) -> None:
         """Deliver forever."""
@@ -149,7 +155,8 @@ class EventFollower:
             for event in filter(None, (entry, self._failovers.read(entry))):
                 if event["kind"] in self._kinds:
                     count += 1
-                    if (place := (entry["index"], count)) > start:
+                    is_repeat = self._repeats and self._repeats.is_repeat(event)
+                    if (place := (entry["index"], count)) > start and not is_repeat:
                         alert = cast(
                             "AlertDocument", {"cluster": self._cluster} | event
                         )

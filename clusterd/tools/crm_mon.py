@@ -339,7 +339,7 @@ def _notify(event: "HistoryDocument", options: "dict[str, str]") -> None:
         return
     fixed = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     fixed |= {"CRM_notify_recipient": options.get("recipient", "")}
-    fixed |= {"CRM_notify_target_rc": "0", "CRM_notify_status": "0"}
+    fixed |= {"CRM_notify_target_rc": "0", "CRM_notify_status": "0"}  # For fencing.
     try:
         subprocess.run(  # noqa: S603  # Configured by the administrator.
             [options["program"]],

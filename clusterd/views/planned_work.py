@@ -304,7 +304,7 @@ class PlannedWork:
         )
 
     def _checks(self, top: Resource) -> list[Resource]:
-        return _checks_by_resource(self._state.configuration).get(top.name, [])
+        return checks_by_resource(self._state.configuration).get(top.name, [])
 
     def _allowed(self, top: Resource) -> list[Member]:
         bans = Bans(top, self._state)
@@ -415,7 +415,7 @@ def _monitor_time(top: Resource) -> float:
 
 
 @IdentityCache
-def _checks_by_resource(configuration: Configuration) -> dict[str, list[Resource]]:
+def checks_by_resource(configuration: Configuration) -> dict[str, list[Resource]]:
     """Return the cloned checks that location constraints attach to each resource."""
     found: dict[str, list[Resource]] = {}
     for each in configuration.constraints:

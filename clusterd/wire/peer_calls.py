@@ -250,6 +250,14 @@ class SecretsQuery:
     seconds: float
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AlertTest:
+    """Send a test alert to the receivers of the resource `alert`."""
+
+    alert: ResourceName
+    author: str
+
+
 class Stage(Enum):
     """A stage of the CA rotation; see `daemon.membership.certificates`."""
 
@@ -368,6 +376,17 @@ AGENT_REPORTS = PeerCall(
     needs_leader=False,
     timeout=lambda query: 1.2 * query.seconds,  # It must also fit a short API timeout.
 )
+TEST_ALERT = PeerCall(
+    prefix=b"test-alert ",
+    purpose="send a test alert",
+    request=_json(AlertTest),
+    response=_displayed(dict[str, str]),
+    on_full=Callers.FULL,
+    on_remote=Callers.NOBODY,
+    needs_leader=True,
+    timeout=40.0,  # Above the timeout of one delivery.
+)
+"""The result has each target's error, which is empty if it has accepted the alert."""
 PROBE_PORTS = PeerCall(
     prefix=b"probe-ports ",
     purpose="test a peer's ports",

@@ -21,6 +21,10 @@ class Receiver(ThreadingTCPServer):
         self.address = f"127.0.0.1:{self.server_address[1]}"
         self.received: list[Any] = []
         self.is_down = False
+        self.refused: dict[str, bytes] = {}
+        """The mail server's reply for each address that it does not accept."""
+        self.commands: list[str] = []
+        """The SMTP commands, or the `Authorization` headers."""
 
 
 class Webhook(BaseHTTPRequestHandler):
@@ -31,6 +35,7 @@ class Webhook(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         """Store the body."""
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.commands.append(self.headers.get("Authorization", ""))
         is_down = self.server.is_down
         if not is_down:
             self.server.received.append(body)
@@ -51,6 +56,11 @@ class Smtp(StreamRequestHandler):
         self.wfile.write(b"421 down\r\n" if self.server.is_down else b"220 test\r\n")
         for line in self.rfile:
             verb = line[:4].upper()
+            self.server.commands.append(command := line.decode().strip())
+            address = command.partition("<")[2].partition(">")[0]
+            if address in self.server.refused:
+                self.wfile.write(self.server.refused[address] + b"\r\n")
+                continue
             if verb == b"DATA":
                 self.wfile.write(b"354 continue\r\n")
                 lines = iter(self.rfile.readline, b".\r\n")
@@ -65,9 +75,11 @@ def _until_eof(lines: Iterator[bytes]) -> Iterator[bytes]:
 
 
 @contextlib.contextmanager
-def receiving(handler: type[BaseRequestHandler]) -> Iterator[Receiver]:
-    """Run a receiver in a thread."""
+def receiving(handler: type[BaseRequestHandler], tls=None) -> Iterator[Receiver]:
+    """Run a receiver in a thread; `tls` is a server's TLS context."""
     with Receiver(handler) as server:
+        if tls is not None:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.05,)).start()
         try:
             yield server

@@ -88,6 +88,8 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
 from clusterd.state.vitals import Vitals
+from clusterd.views.alerts.messages import targets_of
+from clusterd.views.alerts.senders import parameters
 from clusterd.wire import peer_calls as calls
 from clusterd.wire.peer_calls import Cause, Failure, PeerCall, Responses
 from tests.fakes.backup import FakeBackupSupport
@@ -411,6 +413,7 @@ class FakeBackend:
                 name="", value=self.staged.get(e)
             ),
             calls.USAGE: self._usage,
+            calls.TEST_ALERT: self._test_alert,
             calls.VALIDATE: lambda *_: self.validate(node, request),
             calls.VITALS: lambda *_: self.vitals(node) or NO_ANSWER,
         }[call](node, request)
@@ -418,6 +421,10 @@ class FakeBackend:
     def agent_reports(self, node: NodeName, query):
         """Report nothing; a test may replace this."""
         return ()
+
+    def _test_alert(self, node: NodeName, request):
+        alert = self.replicated.configuration.primitive(request.alert)
+        return dict.fromkeys(targets_of(parameters(self.replicated, alert, node)), "")
 
     def validate(self, node: NodeName, query):
         """Find no objection; a test may replace this."""

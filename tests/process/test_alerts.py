@@ -12,6 +12,7 @@ import pytest
 
 from clusterd.api.client import LocalClient
 from clusterd.views.alerts.problems import HOLD
+from scripts.lab.waiting import wait_until
 from tests.fakes.alert_receivers import Receiver, Smtp, Webhook, receiving
 from tests.lab.howto.page import section
 from tests.process.local_daemon import LocalDaemon, machines
@@ -111,10 +112,18 @@ def _cluster(first: LocalDaemon, *others: LocalDaemon) -> None:
     first.wait("vip", lambda: first.resource("vip")["state"] == "started")
 
 
-def _follow_howto(node: LocalDaemon, title: str, old: str, new: str) -> None:
+def _follow_howto(node: LocalDaemon, title: str, old: str = "", new: str = "") -> str:
     """Run a section's command with the address of the test's receiver."""
     (command,) = re.findall(r"^n1# clusterctl (.*)", section("monitor.md", title), re.M)
-    node.must(*shlex.split(command.replace(old, new)))
+    return node.must(*shlex.split(command.replace(old, new))).stdout
+
+
+def _incidents(hook: Receiver, what: str) -> list[str]:
+    """Return the phases of the first incident whose headline is about `what`."""
+    alerts = [e for each in hook.received for e in (each, *each.get("more", ()))]
+    found = [each for each in alerts if "incident" in each]
+    first = [e["incident"]["id"] for e in found if e["problem"]["what"] == what][:1]
+    return [e["incident"]["phase"] for e in found if e["incident"]["id"] in first]
 
 
 def _told(hook: Receiver) -> list[str]:
@@ -153,13 +162,22 @@ def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
     with (
         machines("n1", "n2", kind=Host) as nodes,
         receiving(Webhook) as hook,
+        receiving(Webhook) as pager,
         receiving(Smtp) as mail,
     ):
         n1 = nodes[0]
         _cluster(*nodes)
-        url = f"http://{hook.address}"
+        url = f"http://{pager.address}"
         _follow_howto(n1, "Alerts to a script or webhook", "https://chat.example", url)
         _follow_howto(n1, "Alerts by mail", "mail.example.org", mail.address)
+        assert _follow_howto(n1, "Test an alert").count("accepted") == 4
+        mail.refused["ops@example.org"] = b"550 unknown user"
+        refusal = n1.ctl("alert", "test", "mail", "-o", "json")
+        mail.refused.clear()
+        assert (refusal.returncode, "550 unknown user" in refusal.stdout) == (2, True)
+        n1.must(
+            "resource", "create", "all", "clusterd:Alert", f"url=http://{hook.address}"
+        )
         reader = _Reader(n1, hook)
         reader.expect("problem no-failover the cluster")
         (holder,) = n1.resource("vip")["nodes"]
@@ -184,11 +202,16 @@ def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
         assert "clusterd-alerts" not in history
         events = n1.must("events").stdout
         assert f"{holder}: check database fails" in events
-        subjects = [each["Subject"] for each in mail.received]
         moved = f"vip moved from {holder} to {idle}: {holder}: check database fails"
-        assert f"[demo] failover: {moved}" in subjects
+        assert f"failover: {moved}" in str(hook.received)
 
-        (name,) = n1.resource("pager")["nodes"]
+        def is_mailed() -> bool:
+            subjects = (each["Subject"] for each in mail.received)
+            return any("error: vip is down" in each for each in subjects)
+
+        n1.wait("the incident", lambda: is_mailed() and bool(_incidents(pager, "vip")))
+
+        (name,) = n1.resource("all")["nodes"]
         sender, survivor = nodes if name == "n1" else reversed(nodes)
         sender.stop(signal.SIGKILL)
         lost = "problem no-quorum quorum"
@@ -202,6 +225,15 @@ def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
         told = _told(hook)
         assert told.count(lost) == told.count("problem no-failover the cluster") == 1
         assert told.count("problem resource-not-running vip") == 1
+        wait_until(
+            "the incident's end",
+            lambda: "resolved" in _incidents(pager, "vip"),
+            timeout=120,
+        )
+        assert _incidents(pager, "vip") in (
+            ["opened", "resolved"],
+            ["opened", "updated", "resolved"],
+        )
 
 
 @pytest.mark.long

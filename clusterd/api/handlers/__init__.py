@@ -5,6 +5,7 @@ Importing this package loads the scheduler, so clients must not import it.
 
 from clusterd.api.handlers import (
     addresses,
+    alerts,
     attributes,
     backup,
     builds,
@@ -34,6 +35,7 @@ from clusterd.api.registry import index_methods
 GROUPS = (
     status.methods,
     events.methods,
+    alerts.methods,
     cluster.methods,
     backup.methods,
     builds.methods,

@@ -11,6 +11,7 @@ from clusterd.api.change import Change, preview_lines, run_change
 from clusterd.api.config_checks import (
     check_addresses,
     check_agent_names,
+    check_alerts,
     check_fencing,
     check_load_balancers,
     check_patterns,
@@ -493,6 +494,7 @@ async def _load_checked(
     checked = warn_ended_notifications(checked, text, file, backend.state())
     checked = warn_two_nodes(checked, text, file, backend.state())
     checked = check_replication(checked, text, file, backend.state())
+    checked = check_alerts(checked, text, file, backend.state().format)
     return warn_unsupported(checked, text, file)
 
 

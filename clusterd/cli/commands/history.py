@@ -26,6 +26,7 @@ from clusterd.cli.options import (
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.documents import HistoryDocument, IncidentDocument
+from clusterd.views.alerts.messages import is_position_entry
 from clusterd.views.incidents import incident_concerns, incidents
 
 HISTORY_MAX = 500
@@ -89,7 +90,8 @@ def list_incidents(
     found = [
         each
         for each in _incidents(session)
-        if each["at_wall"] >= begin and (not wanted or incident_concerns(each, wanted))
+        if each["at_wall"] + each["seconds"] >= begin
+        and (not wanted or incident_concerns(each, wanted))
     ][-limit:]
     render = partial(
         render_incidents, found, wanted, now_wall(), time.localtime, session.width
@@ -231,7 +233,7 @@ def events(
             entry = cast("HistoryDocument", event)
             if session.output == "json":
                 session.print_json_line(EventDocument, {"event": entry})
-            else:
+            elif not is_position_entry(entry):
                 session.print_lines(render_entry(entry, time.localtime, width))
             if not session.has_reader:
                 break

@@ -8,7 +8,7 @@ import asyncio
 import json
 import traceback
 from asyncio import create_task
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import fields, replace
 from pathlib import Path
@@ -23,7 +23,7 @@ from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.files import write_atomically
 from clusterd.model.agent import ALERT
 from clusterd.model.attribute import AttributeChange
-from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
 from clusterd.state.command import SetAttributes
@@ -31,13 +31,24 @@ from clusterd.state.documents import ProblemDocument
 from clusterd.state.findings import Finding
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
-from clusterd.views.alerts.messages import DELIVERY_TIMEOUT, AlertDocument
+from clusterd.views.alerts.messages import (
+    DELIVERY_TIMEOUT,
+    AlertDocument,
+    parameter_of,
+    targets_of,
+)
 from clusterd.views.alerts.problems import Channel, ProblemAlerts
-from clusterd.views.alerts.senders import abandoned_positions, configured_alerts
+from clusterd.views.alerts.senders import (
+    abandoned_positions,
+    configured_alerts,
+    message_for_test,
+    parameters,
+)
 from clusterd.views.disks import SLOW_WRITE
 from clusterd.views.nodes import LOSSY
 from clusterd.views.problems import STALE_AFTER
 from clusterd.views.status import status_document
+from clusterd.wire.peer_calls import AlertTest
 
 POLL_INTERVAL = 1.0
 """Seconds between checks: quorum and heartbeats change without a log entry."""
@@ -156,41 +167,21 @@ class _Sender:
 
     async def _drain(self, name: str, channel: Channel) -> None:
         while (message := channel.outbox.take(steady_time())) is not None:
-            error = await self._deliver(channel, message)
+            receiver = channel.alert, channel.target, channel.params
+            error = await _deliver(self._engine, *receiver, message)
             channel.finish(self._engine.state(), steady_time(), is_delivered=not error)
             if not error:
                 self._failures.pop(name, None)
                 self._save()
             elif name not in self._failures:
+                parameter = parameter_of(channel.target)
                 self._failures[name] = Finding(
                     "host-alert-undelivered",
                     channel.alert,
-                    f"{channel.alert} cannot deliver to its `{channel.target}`",
+                    f"{channel.alert} cannot deliver to its `{parameter}`",
                     error,
                     "correct the receiver; the alerts are sent again",
                 )
-
-    async def _deliver(self, channel: Channel, message: AlertDocument) -> str:
-        """Return why the delivery failed; empty if it succeeded."""
-        exited = await self._engine.call_agent(
-            Operation(
-                operation_id="",
-                node=self._engine.identity.name,
-                session=0,
-                # Under the resource's own name, the end of a lease would kill it.
-                instance=InstanceName(f"alert-by-{channel.alert}"),
-                operation="deliver",
-                timeout=DELIVERY_TIMEOUT + 5,
-                agent=str(ALERT),
-                params=channel.params,
-                meta={"alert_target": channel.target, "alert": json.dumps(message)},
-            )
-        )
-        if exited.timed_out:
-            return "timed out"
-        if exited.status == 0 and not exited.error:
-            return ""
-        return exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"
 
     def _save(self) -> None:
         """Publish and store the ledgers, without waiting for the log or the disk."""
@@ -233,6 +224,50 @@ class _Sender:
         command = SetAttributes(changes=changes, agent=agent, wall=wall_time())
         with suppress(TimeoutError):
             await asyncio.wait_for(self._engine.propose(command), _COMMIT_TIMEOUT)
+
+
+async def send_test_alert(engine: AnyEngine, request: AlertTest) -> dict[str, str]:
+    """Serve `TEST_ALERT`: return each target's error, which is empty on success."""
+    state, node = engine.state(), engine.identity.name
+    alerts = (
+        e for e in configured_alerts(state.configuration) if e.name == request.alert
+    )
+    if (alert := next(alerts, None)) is None:
+        return {}
+    params = parameters(state, alert, node)
+    message = message_for_test(state, node, request.author, wall_time())
+    targets = targets_of(params)
+    sends = (_deliver(engine, alert.name, each, params, message) for each in targets)
+    return dict(zip(targets, await asyncio.gather(*sends), strict=True))
+
+
+async def _deliver(
+    engine: AnyEngine,
+    alert: ResourceName,
+    target: str,
+    params: Mapping[str, str],
+    message: AlertDocument,
+) -> str:
+    """Return why the delivery failed; empty if it succeeded."""
+    exited = await engine.call_agent(
+        Operation(
+            operation_id="",
+            node=engine.identity.name,
+            session=0,
+            # Under the resource's own name, the end of a lease would kill it.
+            instance=InstanceName(f"alert-by-{alert}"),
+            operation="deliver",
+            timeout=DELIVERY_TIMEOUT + 5,
+            agent=str(ALERT),
+            params=params,
+            meta={"alert_target": target, "alert": json.dumps(message)},
+        )
+    )
+    if exited.timed_out:
+        return "timed out"
+    if exited.status == 0 and not exited.error:
+        return ""
+    return exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"
 
 
 def _coarse(local: LocalView) -> LocalView:

@@ -11,6 +11,7 @@ from functools import partial
 
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.full import Engine
+from clusterd.daemon.monitoring.alerts import send_test_alert
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers import builds, health
 from clusterd.daemon.peers.agent_queries import AgentReporter, validate_resources
@@ -52,6 +53,7 @@ def add_handlers(
     add(calls.PROXY_CHECK, lambda _, request: proxies.check(request))
     add(calls.PROXY_STATISTICS, lambda _, name: proxies.statistics(name))
     add(calls.FENCE, lambda _, call: engine.fencing.run_agent(call))
+    add(calls.TEST_ALERT, lambda _, request: send_test_alert(engine, request))
     add(calls.FILE_CONTENT, partial(_file_content, engine))
     add(calls.CAMPAIGN, lambda _, variant: _campaign(engine, variant))
     add(calls.SECRET, partial(_store_secret, engine, log))

@@ -14,6 +14,8 @@ from clusterd.views.legacy_text import entry_operation, entry_subjects
 REACTION_TIME = 10.0
 """Seconds after a fault in which the cluster's decisions count as its consequences,
 whatever an operator does meanwhile."""
+WAS_LOST = " was lost"
+"""Ends the cause of a failover from a lost node."""
 _RELEASES = ("node-cleared", "node-released", "fencing", "fenced")
 _PROMOTED = "/promoted"
 """Appended to a primitive's name, this stands for its promoted role."""
@@ -61,6 +63,9 @@ class FailoverFinder:
             self._on_loss(entry)
         elif kind == "node-online":
             self._loss = None
+            # A clone instance that starts there fills a vacancy, and has not moved.
+            faults = self._faults.items()
+            self._faults = {k: v for k, v in faults if not (v.is_loss and ":" in k)}
         elif entry["author"] and not entry["author"].startswith("agent "):
             self._on_operator(entry["at_wall"])
         return None
@@ -76,7 +81,7 @@ class FailoverFinder:
 
     def _on_loss(self, entry: HistoryDocument) -> None:
         node = entry["node"]
-        self._loss = _Fault(node, f"{node} was lost", entry["at_wall"], is_loss=True)
+        self._loss = _Fault(node, node + WAS_LOST, entry["at_wall"], is_loss=True)
         for key, place in self._places.items():
             if place == node:
                 self._faults[key] = self._loss

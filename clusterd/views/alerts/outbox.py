@@ -99,7 +99,8 @@ def _most_urgent(alerts: list[AlertDocument]) -> AlertDocument:
     latest: dict[object, AlertDocument] = {}
     for number, each in enumerate(alerts):
         problem = each.get("problem")
-        latest[(problem["kind"], problem["what"]) if problem else number] = each
+        key = (problem["kind"], problem["what"]) if problem else number
+        latest[each["incident"]["id"] if "incident" in each else key] = each
     return max(latest.values(), key=_rank)
 
 

@@ -1,6 +1,7 @@
 """Turn the problems of `status` into one alert when each begins and one when it ends.
 
-A problem is identified by its `kind` and `what`; nothing here knows a particular kind.
+A problem is identified by its `kind` and `what`. For `events: incidents`, the module
+`incidents` groups the problems, and the ledger has an entry for each group.
 
 Among the nodes with quorum, one sends (see `senders`). The others publish, in a private
 attribute, the problems that only their own status shows. The sender publishes its
@@ -10,9 +11,12 @@ a ledger of its own for that.
 """
 
 import json
+import re
+import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias, TypedDict, cast
+from itertools import product
+from typing import Any, cast
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.membership import MemberState
@@ -23,12 +27,20 @@ from clusterd.state.documents import ProblemDocument
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, is_managed
+from clusterd.views.alerts.incidents import IncidentTracker, members
 from clusterd.views.alerts.messages import (
+    INCIDENTS,
     PROBLEM,
     RESOLVED,
-    TARGETS,
+    STEP,
     AlertDocument,
+    Change,
+    Problem,
+    Problems,
     distinct,
+    headline,
+    parameter_of,
+    targets_of,
 )
 from clusterd.views.alerts.outbox import Outbox
 from clusterd.views.alerts.senders import (
@@ -37,9 +49,12 @@ from clusterd.views.alerts.senders import (
     parameters,
     sender,
 )
+from clusterd.views.alerts.subjects import is_past, subject_of
 
 HOLD = 2.0
 """Seconds for which a problem must have begun, changed or ended to count."""
+STEP_HOLD = 15.0
+"""The same for a problem of which only the reason or the suggested step has changed."""
 REQUESTED_HOLD = 600.0
 """The same for the beginning of a problem that an operator's request has caused."""
 SETTLE = 5.0
@@ -48,25 +63,12 @@ START_GRACE = 60.0
 """Seconds for which a new daemon waits for its first quorum without an alert."""
 OBSERVED, LEDGERS = "clusterd-problems", "clusterd-alerts"
 """The names of the private attributes."""
+_AGENT_REASONS = ("resource-degraded", "no-failover", "replica-rejoin")
+"""The kinds whose cause can be an agent's request to the operator."""
 _QUEUE_MAX = 2000
 _TEXTS_SHOWN = 5
 _VALUE_MAX = 32_000
 """Characters of ledgers above which they omit the problems' texts."""
-
-
-class Problem(TypedDict):
-    """The entries of one kind and subject, as `node` has seen them.
-
-    `extent` has a word for each node, resource and entry, and for the severity `error`.
-    A new word is reported again.
-    """
-
-    document: ProblemDocument
-    node: str
-    extent: list[str]
-
-
-Problems: TypeAlias = dict[str, Problem]
 
 
 @dataclass
@@ -86,6 +88,8 @@ class Channel:
     expected: Problems = field(default_factory=dict)
     """What `reported` will be when the queue is empty."""
     outbox: Outbox[tuple[str, Problem | None]] = field(default_factory=Outbox)
+    incidents: IncidentTracker | None = None
+    """Present if the ledger has incidents instead of problems."""
 
     def finish(self, state: Replicated, now: float, *, is_delivered: bool) -> None:
         """End the delivery of the message that was taken from `outbox`."""
@@ -98,6 +102,11 @@ class Channel:
         if problem is not None:
             self.reported[key] = _shortened(problem, 200)
         self.revision = max(self.revision + 1, state.index)
+
+    def forget_timers(self) -> None:
+        """Drop the incidents that were being gathered; another node reports them."""
+        if self.incidents is not None:
+            self.incidents = IncidentTracker()
 
     def adopt(self, ledger: object) -> None:
         """Take a stored or published ledger if it is valid and newer."""
@@ -136,7 +145,8 @@ class ProblemAlerts:
         self._roles: dict[ResourceName, tuple[bool, bool]] = {}
         """By alert: whether this node may send, and whether it is the sender."""
         self.channels: dict[str, Channel] = {}
-        """By `ALERT/TARGET`, and by `ALERT/TARGET/own` for the time without quorum."""
+        """By `ALERT/TARGET` or `ALERT/TARGET/incidents`, and with `/own` appended for
+        the time without quorum."""
 
     def update(
         self,
@@ -169,6 +179,7 @@ class ProblemAlerts:
             for each, is_used in ((shared, is_sender), (own, is_allowed)):
                 if not is_used:
                     each.outbox.clear()
+                    each.forget_timers()
                 if not each.outbox:
                     each.expected = dict(each.reported)
             if is_sender:
@@ -234,7 +245,10 @@ class ProblemAlerts:
             is_same = old is not None and new and old["extent"] == new["extent"]
             entries = groups.get(key, ()) if old is None else ()
             is_requested = entries and all("requested" in each for each in entries)
-            if not is_same and now - since < (REQUESTED_HOLD if is_requested else HOLD):
+            hold = REQUESTED_HOLD if is_requested else HOLD
+            if old is not None and new and _without_steps(old) == _without_steps(new):
+                hold = STEP_HOLD
+            if not is_same and now - since < hold:
                 self._changing[key] = (new is not None, since)
             elif new is None:
                 del self._held[key]
@@ -283,14 +297,22 @@ class ProblemAlerts:
         old, self.channels, self._roles = self.channels, {}, {}
         for alert in configured_alerts(state.configuration):
             params = parameters(state, alert, self._node)
-            if not {PROBLEM, RESOLVED} & set(params.get("events", PROBLEM).split()):
-                continue
-            self._roles[alert.name] = self._role(state, alert)
-            for target in filter(params.get, TARGETS):
-                for name in (f"{alert.name}/{target}", f"{alert.name}/{target}/own"):
-                    channel = old.get(name) or Channel(alert.name, target)
-                    channel.params, self.channels[name] = params, channel
-                    channel.adopt(self._stored.pop(name, None))
+            events = params.get("events", PROBLEM).split()
+            ends = [""] if {PROBLEM, RESOLVED}.intersection(events) else []
+            ends += [f"/{INCIDENTS}"] if INCIDENTS in events else []
+            if ends:
+                self._roles[alert.name] = self._role(state, alert)
+            for target, end, own in product(targets_of(params), ends, ("", "/own")):
+                name = f"{alert.name}/{target}{end}{own}"
+                tracker = IncidentTracker() if end else None
+                channel = old.get(name) or Channel(
+                    alert.name, target, incidents=tracker
+                )
+                channel.params, self.channels[name] = params, channel
+                # Version 0.5.0 has one ledger for all mail addresses.
+                common = f"{alert.name}/{parameter_of(target)}{end}{own}"
+                if name not in old:
+                    channel.adopt(self._stored.get(name) or self._stored.get(common))
         if self._connected_at is not None:
             self._stored = {}
 
@@ -301,12 +323,12 @@ class ProblemAlerts:
         self, channel: Channel, state: Replicated, clocks: tuple[float, float]
     ) -> None:
         if self._connected_at is None or clocks[0] - self._connected_at < HOLD:
+            channel.forget_timers()
             return  # Another node may have a newer ledger to publish.
         own = {k: v for k, v in self._held.items() if k not in self._undecided}
         current = _united({**own, **self._observed}, self._published)
         may_end = clocks[0] - self._connected_at >= SETTLE
-        kept = self._undecided if may_end else channel.expected
-        _queue(channel, state, current, kept, clocks)
+        _queue(channel, state, current, self._undecided if may_end else None, clocks)
 
     def _send_own(
         self,
@@ -320,18 +342,26 @@ class ProblemAlerts:
         may_begin = self._connected_at is None and (
             self._was_connected or age >= START_GRACE
         )
+        subject = f"node {self._node}"
+        is_back = self._connected_at is not None and subject in shared.reported
+        if is_back and channel.incidents is not None:
+            channel.outbox.clear()  # The others have reported this node's absence.
+            channel.forget_timers()
         for key in channel.reported.keys() & shared.reported.keys():
-            if not channel.outbox:  # The sender has taken it over.
-                channel.record(state, key, None)
-                del channel.expected[key]
+            if not channel.outbox and (is_back or channel.incidents is None):
+                channel.record(state, key, None)  # The sender has taken it over.
+                channel.expected.pop(key, None)
         own = self._held.keys() if local.is_last_known else self._local
         new = own - self._undecided - shared.expected.keys() if may_begin else set()
-        current = {
-            k: v for k, v in self._held.items() if k in new or k in channel.expected
-        }
+        old: Collection[str] = channel.expected
+        if channel.incidents is not None:
+            # With quorum, the sender reports what this node still observes.
+            told = {key for each in shared.expected.values() for key in members(each)}
+            new, old = new - told, ()
+        current = {k: v for k, v in self._held.items() if k in new or k in old}
         may_end = age >= SETTLE and (self._was_connected or age >= START_GRACE)
-        kept = self._undecided if may_end else channel.expected
-        _queue(channel, state, current, kept, clocks)
+        kept = self._undecided if may_end else None
+        _queue(channel, state, current, kept, clocks, subject)
 
 
 def _is_connected(state: Replicated, local: LocalView) -> bool:
@@ -345,60 +375,86 @@ def _queue(
     channel: Channel,
     state: Replicated,
     current: Problems,
-    kept: Collection[str],
+    kept: Collection[str] | None,
     clocks: tuple[float, float],
+    subject: str = "",
 ) -> None:
-    """Queue the difference from the ledger; the problems in `kept` do not end."""
+    """Queue the difference from the ledger.
+
+    The problems in `kept` do not end; with None, none does. `subject` is that of all
+    new incidents, if they have only one.
+    """
     if len(channel.outbox) >= _QUEUE_MAX:
         return
-    kinds = channel.params.get("events", f"{PROBLEM} {RESOLVED}").split()
-    for kind, key, problem in [*_differences(channel.expected, current, kept)]:
+    known, kinds = channel.expected, [PROBLEM, RESOLVED]
+    if channel.incidents is None:
+        kinds = channel.params.get("events", " ".join(kinds)).split()
+        changes = _differences(known, current, kept, state, clocks[1])
+    else:
+        tracker = channel.incidents
+        changes = tracker.changes(known, current, kept, state, clocks, subject=subject)
+    for change in [*changes]:
+        kind, key, problem = change[:3]
         entered = None if kind == RESOLVED else problem
         if kind in kinds:
-            alert = _alert(kind, problem, current, state, clocks[1])
+            alert = _alert(change, state, clocks[1])
             channel.outbox.add(alert, (key, entered), clocks[0])
             if kind == PROBLEM and key not in channel.reported:
                 channel.record(state, key, {**problem, "extent": []})
-        elif channel.outbox:
-            continue  # The ledger changes in the order of the queue.
-        else:
+        elif not channel.outbox:
             channel.record(state, key, entered)
+        elif channel.incidents is None:
+            continue  # The ledger changes in the order of the queue.
         channel.expected.pop(key, None)
         if entered is not None:
             channel.expected[key] = entered
 
 
 def _differences(
-    known: Problems, current: Problems, kept: Collection[str]
-) -> Iterator[tuple[str, str, Problem]]:
-    """Yield the kind of alert for each change; it is empty if a problem has shrunk."""
+    known: Problems,
+    current: Problems,
+    kept: Collection[str] | None,
+    state: Replicated,
+    wall: float,
+) -> Iterator[Change]:
+    """Yield each change. The problems of a restart loop neither shrink nor end."""
+    documents = [each["document"] for each in current.values()]
+    loops = (e for e in documents if e.get("kind") == "restart-loop")
+    looping = {subject_of(e, state) for e in loops if not is_past(e, state, wall)}
+
+    def is_looping(problem: Problem) -> bool:
+        return bool(looping) and subject_of(problem["document"], state) in looping
+
     for key, each in current.items():
         before = set(known[key]["extent"]) if key in known else set()
-        extent = {*each["extent"], *before & {"error"}}  # Retries alternate severity.
+        # Retries alternate the severity and the reasons.
+        lasting = {word for word in before if word == "error" or word.startswith(STEP)}
+        extent = {*each["extent"], *(before if is_looping(each) else lasting)}
         if extent != before:
             kind = PROBLEM if extent - before else ""
-            yield kind, key, {**each, "extent": sorted(extent)}
+            entry: Problem = {**each, "extent": sorted(extent)}
+            yield Change(kind, key, entry, headline(each["document"]))
     for key, each in known.items():
-        if key not in current and key not in kept:
-            yield RESOLVED, key, each
+        if not (key in current or kept is None or key in kept or is_looping(each)):
+            document = each["document"]
+            same = (e["text"] for e in documents if e["what"] == document["what"])
+            rest = "; ".join(same)
+            text = f"resolved: {document['text']}{rest and f'; remaining: {rest}'}"
+            yield Change(RESOLVED, key, each, text)
 
 
-def _alert(
-    kind: str, problem: Problem, current: Problems, state: Replicated, wall: float
-) -> AlertDocument:
+def _alert(change: Change, state: Replicated, wall: float) -> AlertDocument:
+    kind, problem, text = change.kind, change.problem, change.text
     document = problem["document"]
     what, cause = document["what"], document["cause"]
-    text = ": ".join(distinct((document["severity"], document["text"], cause)))
     if kind == RESOLVED:
-        others = (e["document"] for e in current.values())
-        cause = "; ".join(e["text"] for e in others if e["what"] == what)
-        text = f"resolved: {document['text']}{cause and f'; remaining: {cause}'}"
+        cause = text.partition("; remaining: ")[2]
         if _is_unmanaged(document, state):
             text += f" ({what} is in maintenance or unmanaged, which can hide a fault)"
     named = what.removeprefix("node ") if what.startswith("node ") else ""
     nodes = document.get("nodes") or document.get("hosts", [])
     is_resource = state.configuration.top_of(ResourceName(what)) is not None
-    return {
+    alert: AlertDocument = {
         "cluster": state.cluster,
         "index": state.index,
         "at_wall": wall,
@@ -414,6 +470,7 @@ def _alert(
         "subjects": [],
         "problem": document,
     }
+    return alert if change.incident is None else {**alert, "incident": change.incident}
 
 
 def _is_unmanaged(problem: ProblemDocument, state: Replicated) -> bool:
@@ -445,7 +502,27 @@ def _combined(group: list[ProblemDocument], node: str) -> Problem:
     names = (*nodes, *hosts, *resources)
     extent = {*(f"={name}" for name in names), *map(str, range(len(texts)))}
     extent |= {document["severity"]} & {"error"}
+    extent |= {word for each in group for word in _steps(each)}
     return {"document": document, "node": node, "extent": sorted(extent)}
+
+
+def _steps(problem: ProblemDocument) -> Iterator[str]:
+    """Yield a word for each text that may ask an operator to act on a resource.
+
+    The words ignore numbers, which change while the step stays the same.
+    """
+    kind = problem.get("kind", "")
+    texts = problem["cause"].split("; ") if kind in _AGENT_REASONS else []
+    # A bare command is the general advice for any failure.
+    if kind.startswith("resource-") and not problem["next"].startswith("clusterctl "):
+        texts.append(problem["next"])
+    for text in () if "requested" in problem else filter(None, texts):
+        general = re.sub(r"^\S+: |[^\s\d]*\d\S*", "", text)
+        yield f"{STEP}{zlib.crc32(general.encode(errors='replace')):x}"
+
+
+def _without_steps(problem: Problem) -> list[str]:
+    return [word for word in problem["extent"] if not word.startswith(STEP)]
 
 
 def _united(first: Problems, second: Problems) -> Problems:
@@ -492,7 +569,8 @@ def _valid(problems: object) -> Problems:
                 lists = [extent, *(document.get(each, []) for each in keys)]
                 fields = ("kind", "severity", "what", "text", "cause", "next")
                 lists.append([document.get(name) for name in fields])
-                if all(
+                lists.append([each.get("subject", ""), each.get("title", "")])
+                if isinstance(each.get("began_wall", 0.0), int | float) and all(
                     isinstance(words, list) and all(isinstance(e, str) for e in words)
                     for words in lists
                 ):

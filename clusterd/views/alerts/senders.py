@@ -16,7 +16,12 @@ from clusterd.state.activity import is_active
 from clusterd.state.bans import is_banned, node_attributes
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import why_stopped
-from clusterd.views.alerts.messages import POSITION_PREFIX, TARGETS, position_names
+from clusterd.views.alerts.messages import (
+    POSITION_PREFIX,
+    AlertDocument,
+    position_names,
+    targets_of,
+)
 
 _SILENT_VERSIONS = ("", "0.1.0", "0.2.0", "0.3.0", "0.4.0")
 """The versions whose daemons send no problems."""
@@ -69,6 +74,27 @@ def sender(state: Replicated, alert: Primitive) -> NodeName | None:
     return next(running, next(iter(able), None))
 
 
+def message_for_test(
+    state: Replicated, node: NodeName, author: str, wall: float
+) -> AlertDocument:
+    """Return the alert of `clusterctl alert test`."""
+    return {
+        "cluster": state.cluster,
+        "index": state.index,
+        "at_wall": wall,
+        "kind": "test",
+        "text": f"test alert from {node}, requested by {author or 'an operator'}",
+        "node": node,
+        "resource": "",
+        "author": author,
+        "cause": "",
+        "transition": "",
+        "duration": 0.0,
+        "operation": "",
+        "subjects": [],
+    }
+
+
 def abandoned_positions(state: Replicated) -> Iterator[NodeAttribute]:
     """Yield the history positions of removed alerts and targets."""
     for each in state.status.attributes_on(NodeName("")):
@@ -86,7 +112,8 @@ def abandoned_positions(state: Replicated) -> Iterator[NodeAttribute]:
         if alert is None:
             yield each
         elif mark and alert.agent == ALERT:
-            possible = [*possible_params(configuration, alert)]
-            used = [key for key in TARGETS if any(e.get(key) for e in possible)]
-            if each.name not in position_names(name, used).values():
+            possible = possible_params(configuration, alert)
+            used = {target for params in possible for target in targets_of(params)}
+            # The first target depends on the node, so each may have a name of its own.
+            if each.name not in position_names(name, ["", *used]).values():
                 yield each

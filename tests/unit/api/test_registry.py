@@ -31,7 +31,7 @@ ROLES = {
         ban cib-sections cleanup config-show hand-over lb-drain lb-enable lb-render
         maintenance move online operation-cancel pin reload restart server-state
         scheduler-state settings standby state unban unpin
-        lb-export lbaas-failover
+        alert-test lb-export lbaas-failover
     """,
     Role.ADMIN: """
         file-get file-remove file-rollback file-set

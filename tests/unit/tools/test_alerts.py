@@ -1,5 +1,7 @@
 """Alert delivery: event following, the targets and the alert agent environment."""
 
+import socket
+import ssl
 from collections.abc import Iterator
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler
@@ -12,10 +14,11 @@ from clusterd.api.client import ApiError, LocalClient
 from clusterd.state.command import Configure
 from clusterd.tools.alert_targets import alert_environment, deliver
 from clusterd.tools.alerts import EventFollower
-from clusterd.views.alerts.messages import AlertDocument
+from clusterd.views.alerts.messages import AlertDocument, targets_of
 from clusterd.views.alerts.senders import abandoned_positions
 from clusterd.views.incidents import incidents
 from clusterd.views.status import history_since
+from tests.agents.certificates import certificate
 from tests.fakes.alert_receivers import Smtp, Webhook, receiving
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
@@ -124,7 +127,8 @@ def test_position_is_no_event_or_incident_and_ends_with_its_resource(
 def test_mail_has_a_subject_on_one_line_and_every_merged_alert() -> None:
     other = {**ALERT, "text": "n2 is lost", "cause": ""}
     alert = cast(
-        "AlertDocument", {**ALERT, "text": "é\nb", "more": [other], "count": 5}
+        "AlertDocument",
+        {**ALERT, "text": "é\n\x1b[31mb\x07", "more": [other], "count": 5},
     )
     with receiving(Smtp) as server:
         params = {"mail_to": "a@example.org, b@example.org"}
@@ -135,6 +139,49 @@ def test_mail_has_a_subject_on_one_line_and_every_merged_alert() -> None:
     assert mail["To"] == params["mail_to"]
     for words in ("cause: no disk", "n2 is lost", "3 more"):
         assert words in mail.get_content()
+
+
+def test_each_mail_address_is_accepted_or_refused_by_itself() -> None:
+    with receiving(Smtp) as server:
+        server.refused["b@example.org"] = b"450 4.2.0 try later"
+        params = {"mail_to": "a@example.org b@example.org"}
+        params["smtp_server"] = server.address
+        errors = [deliver(ALERT, each, params) for each in targets_of(params)]
+        server.refused = {"me@x": b"553 unknown"}
+        errors.append(deliver(ALERT, "mail_to.2", params))
+        errors.append(deliver(ALERT, "mail_to.2", {**params, "mail_from": "me@x"}))
+
+    assert errors == [
+        *("", "the mail server refused b@example.org: 450 4.2.0 try later", ""),
+        "the mail server refused the sender in `mail_from`: 553 unknown",
+    ]
+    assert [each[9] for each in server.commands if each.startswith("rcpt")] == [*"abb"]
+    host = socket.gethostname()
+    assert server.commands[0] == f"ehlo {host if '.' in host else '[127.0.0.1]'}"
+
+
+def test_webhook_gets_the_login_of_its_url_and_needs_a_trusted_ca(tmp_path) -> None:
+    pem = certificate(tmp_path / "hook.pem", days=1)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(pem)
+    with receiving(Webhook, context) as hook:
+        params = {"url": f"https://ops:p%40ss@{hook.address}/"}
+        errors = [
+            deliver(ALERT, "url", {**params, "ca_file": each})
+            for each in (str(pem), "", "/missing")
+        ]
+
+    assert (errors[0], hook.commands) == ("", ["Basic b3BzOnBAc3M="])
+    assert "certificate verify failed" in errors[1]
+    assert errors[2].startswith("cannot load `ca_file` `/missing`")
+
+
+def test_command_gets_the_recipient(tmp_path) -> None:
+    command = """sh -c 'echo "$CRM_alert_desc" >"$CRM_alert_recipient"'"""
+    params = {"command": command, "recipient": str(tmp_path / "log")}
+
+    assert not deliver(ALERT, "command", params)
+    assert (tmp_path / "log").read_text() == "no disk\n"
 
 
 def test_redirected_alert_is_not_delivered() -> None:
@@ -182,7 +229,8 @@ def test_environment_matches_pacemaker_alert_agents() -> None:
     assert (failed["CRM_alert_task"], failed["CRM_alert_rc"]) == ("start", "1")
     assert failed["CRM_alert_desc"] == "no disk"
     assert (lost["CRM_alert_kind"], lost["CRM_alert_desc"]) == ("node", "lost")
-    assert "CRM_alert_kind" not in other
+    assert (failed["CRM_alert_interval"], failed["CRM_alert_target_rc"]) == ("0", "0")
+    assert other["CRM_alert_kind"] == "node"
 
 
 @pytest.mark.parametrize(

@@ -21,6 +21,7 @@ from clusterd.views.alerts.failovers import FailoverFinder
 from clusterd.views.alerts.messages import AlertDocument
 from clusterd.views.alerts.outbox import Outbox
 from clusterd.views.alerts.problems import OBSERVED, ProblemAlerts
+from clusterd.views.alerts.repeats import RepeatFilter
 from clusterd.views.alerts.senders import configured_alerts, sender
 from clusterd.views.problem_document import problem
 from clusterd.views.status import history_since
@@ -67,16 +68,18 @@ def _hold(backend: FakeBackend, kind: HoldKind, node: str, name: str = "") -> No
 class Cluster:
     """Each node's `ProblemAlerts` on one log, and a receiver."""
 
-    def __init__(self, text: str = PAGER) -> None:
-        self.backend = FakeBackend.with_nodes(*NODES, text=text)
+    def __init__(self, text: str = PAGER, kind=FakeBackend) -> None:
+        self.backend = kind.with_nodes(*NODES, text=text)
         state = self.backend.replicated
         members = tuple(replace(e, version=__version__) for e in state.members)
         self.backend.replicated = replace(state, members=members)
         self.now = 0.0
+        self.epoch = self.backend.wall
         self.nodes = {name: ProblemAlerts(NodeName(name), "", 0.0) for name in NODES}
         self.shared: list[ProblemDocument] = []
         self.local: dict[str, list[ProblemDocument]] = {name: [] for name in NODES}
         self.cut_off: set[str] = set()
+        self.unreachable: set[str] = set()
         self.is_down = False
         self.messages: list[AlertDocument] = []
         assert self.run(6) == []
@@ -91,6 +94,7 @@ class Cluster:
         sent: list[str] = []
         for _ in range(seconds):
             self.now += 1
+            self.backend.wall = self.epoch + self.now
             for name in self.nodes:
                 sent += self._step(name)
         return sent
@@ -103,11 +107,12 @@ class Cluster:
             local = replace(local, has_quorum=False)
             shared = [{**each, "last_known": True} for each in shared]
         own = [*shared, *self.local[name]]
-        alerts.update(state, local, own, self.shared, (self.now, self.now))
+        alerts.update(state, local, own, self.shared, (self.now, self.backend.wall))
         for channel in alerts.channels.values():
             while alert := channel.outbox.take(self.now):
-                channel.finish(state, self.now, is_delivered=not self.is_down)
-                if not self.is_down:
+                is_delivered = not (self.is_down or name in self.unreachable)
+                channel.finish(state, self.now, is_delivered=is_delivered)
+                if is_delivered:
                     self.messages.append(alert)
                     sent.append(f"{name} {alert['kind']} {alert['problem']['what']}")
         if changes := alerts.attribute_changes(state):
@@ -180,6 +185,50 @@ def test_problem_is_sent_again_only_if_it_grows() -> None:
     for fields, count in steps:
         cluster.shared = [_problem("host-new", "vip", **fields)]
         assert cluster.run() == ["n2 problem vip"] * count, fields
+
+
+def test_problem_is_sent_again_once_for_a_lasting_new_reason() -> None:
+    cluster = Cluster()
+    steps = [
+        ("it has been starting for 3 s", 8, 1),
+        ("it has been starting for 11 s", 30, 0),
+        ("it is recovering", 8, 0),
+        ("it has been starting for 50 s", 8, 0),
+        ("copy the database by hand", 30, 1),
+        ("it has been starting for 3 s", 30, 0),
+        ("copy the database by hand", 30, 0),
+    ]
+
+    for cause, seconds, count in steps:
+        cluster.shared = [_problem("resource-degraded", cause=cause)]
+        assert cluster.run(seconds) == ["n2 problem vip"] * count, cause
+
+
+def test_problems_of_a_restart_loop_end_only_after_it() -> None:
+    cluster, sent = Cluster(), []
+    for kind in ("earlier-failure", "resource-failed") * 5:
+        loop = _problem("restart-loop", since_wall=cluster.backend.wall)
+        cluster.shared = [loop, _problem(kind, since_wall=cluster.backend.wall)]
+        sent += cluster.run()
+
+    assert sent == ["n2 problem vip"] * 3
+    cluster.shared = []
+    assert cluster.run() == ["n2 resolved vip"] * 3
+
+
+def test_only_the_first_failures_of_a_series_are_sent() -> None:
+    repeats = RepeatFilter()
+    entry = {"kind": "failed", "resource": "vip", "node": "n1", "cause": "", "text": ""}
+    events = [("start", 60.0 * each) for each in range(20)]
+    events += [("stop", 1200.0), ("start", 1800.0)]
+
+    sent = [
+        wall
+        for operation, wall in events
+        if not repeats.is_repeat({**entry, "operation": operation, "at_wall": wall})
+    ]
+
+    assert sent == [0, 60, 120, 1200, 1800]
 
 
 def test_end_of_one_kind_names_the_problem_that_replaces_it() -> None:
@@ -382,6 +431,17 @@ def test_failover_is_found_after_a_second_instance_was_stopped() -> None:
     )
 
     assert found["text"] == "failover: app moved from n2 to n1: n2 was lost"
+
+
+def test_clone_instance_on_a_replacement_node_is_no_failover() -> None:
+    events = ("started n3", "node-lost n3", "node-online n4", "started n4")
+    common = {"resource": "page:2", "at_wall": 0.0, "transition": "t"}
+    finder = FailoverFinder()
+
+    assert not any(
+        finder.read({**common, "kind": kind, "node": node})
+        for kind, node in map(str.split, events)
+    )
 
 
 def test_without_merging_an_alert_is_dropped_after_four_attempts() -> None:

@@ -1,0 +1,90 @@
+"""Tell which problems are about the same service, and which only record the past."""
+
+from clusterd.model.backoff import STABLE_AFTER
+from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.state.documents import ProblemDocument
+from clusterd.state.replicated import Replicated
+from clusterd.views.planned_work import checks_by_resource
+from clusterd.views.relations import prerequisites
+
+REMOTES = "remote members"
+_RECORDS = ("earlier-failure", "restart-loop")
+"""The kinds that stay in `status` after the resource has stopped failing."""
+_REPEAT_MAX = 600.0
+"""Seconds beyond which a failure does not count as a repetition of the previous one."""
+
+
+def subject_of(problem: ProblemDocument, state: Replicated) -> str:
+    """Return the same text for all problems of one node or service."""
+    what = problem["what"]
+    if what.startswith("node ") and state.is_remote(NodeName(what[5:])):
+        return REMOTES
+    return service_of(what, state)
+
+
+def service_of(name: str, state: Replicated) -> str:
+    """Return the name of the service that a resource or load balancer belongs to.
+
+    A service consists of everything that groups, mandatory constraints, attached checks
+    and pools connect.
+    """
+    top = state.configuration.top_of(history_name(InstanceName(name)))
+    name = name if top is None else top.name
+    return _services(state.configuration).get(name, name)
+
+
+def is_node(subject: str) -> bool:
+    """Tell whether a result of `subject_of` stands for a node, or for the remotes."""
+    return subject == REMOTES or subject.startswith("node ")
+
+
+@IdentityCache
+def _services(configuration: Configuration) -> dict[str, str]:
+    links = [[name, *needs] for name, needs in prerequisites(configuration).items()]
+    for name, checks in checks_by_resource(configuration).items():
+        links.append([name, *(check.name for check in checks)])
+    for balancer in configuration.load_balancers:
+        names = [balancer.proxy, *(each.resource for each in balancer.addresses)]
+        members = (member for pool in balancer.pools for member in pool.members)
+        names += [member.resource for member in members if member.resource]
+        tops = (configuration.top_of(name) for name in names)
+        links.append([balancer.name, *(top.name for top in tops if top)])
+    services: dict[str, set[str]] = {}
+    for link in links:
+        largest, *others = sorted(
+            (services.get(name) or {name} for name in link), key=len, reverse=True
+        )
+        for other in others:
+            if other is not largest:
+                largest |= other
+                services |= dict.fromkeys(other, largest)
+        services |= dict.fromkeys(link, largest)
+    titles = {id(each): each for each in services.values()}.values()
+    return {name: title for each in titles for title in [min(each)] for name in each}
+
+
+def is_past(problem: ProblemDocument, state: Replicated, now_wall: float) -> bool:
+    """Tell whether a problem only records failures that have ended.
+
+    They have ended after a minute without one, and after twice their last interval.
+    """
+    if problem.get("kind") not in _RECORDS:
+        return False
+    walls = _failure_times(state).get(ResourceName(problem["what"]))
+    last, interval = problem.get("since_wall") or now_wall, 0.0
+    if walls:
+        last, interval = walls[-1], walls[-1] - walls[-2:][0]
+    limit = 2 * interval if interval <= _REPEAT_MAX else 0.0
+    return now_wall - last > max(STABLE_AFTER, limit)
+
+
+@IdentityCache
+def _failure_times(state: Replicated) -> dict[ResourceName, list[float]]:
+    found: dict[ResourceName, list[float]] = {}
+    for entry in state.history:
+        if entry.kind == "failed":
+            name = history_name(InstanceName(entry.resource))
+            found.setdefault(name, []).append(entry.at_wall)
+    return found

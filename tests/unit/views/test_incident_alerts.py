@@ -1,0 +1,221 @@
+"""`events: incidents`: the messages for faults in a cluster with the real scheduler."""
+
+import pytest
+
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import HoldKind
+from clusterd.state.command import Record
+from clusterd.views.alerts.incidents import GATHER, UPDATE_GAP
+from clusterd.views.status import status_document
+from tests.unit.views.test_alerts import Cluster, DecidingBackend, _hold, _problem
+
+SITE = """\
+nodes: {n1: {}, n2: {}, n3: {}}
+resources:
+  pager: {agent: clusterd:Alert, params: {command: "true", events: incidents}}
+  vip: {agent: clusterd:Dummy, operations: {monitor: {interval: 10s}}}
+  web: {agent: clusterd:Dummy, operations: {monitor: {interval: 10s}}}
+  page: {agent: clusterd:Dummy}
+  job: {agent: clusterd:Dummy}
+groups:
+  shop: {members: [vip, web]}
+clones:
+  pages: {resource: page}
+constraints:
+  location: [{resource: pager, prefers: n2}, {resource: shop, prefers: n1, score: 10}]
+"""
+
+
+class Site(Cluster):
+    """The problems are those of the real status, and those in `added`."""
+
+    def __init__(self):
+        self.added = []
+        super().__init__(SITE, DecidingBackend)
+
+    def tell(self, seconds):
+        """Let time pass; return the texts of the messages."""
+        count = len(self.messages)
+        for _ in range(seconds):
+            backend = self.backend
+            local = backend.live()
+            status = status_document(backend.replicated, local, backend.wall)
+            self.shared = [*status["problems"], *self.added]
+            self.run(1)
+        return [each["text"] for each in self.messages[count:]]
+
+    def phases(self):
+        return [each["incident"]["phase"] for each in self.messages]
+
+    def crash(self, name):
+        """Fail the monitor of a resource, and let the cluster recover it."""
+        histories = self.backend.replicated.status.history.values()
+        monitors = (e for history in histories for e in history.recurring.values())
+        for monitor in [each for each in monitors if each.instance == name]:
+            result = OperationResult(
+                operation_id=monitor.operation_id,
+                node=monitor.node,
+                instance=monitor.instance,
+                operation="monitor",
+                interval=monitor.interval,
+                outcome=Outcome.DONE,
+                code=ExitCode.NOT_RUNNING,
+                finished_wall=self.backend.wall,
+            )
+            self.backend.commit(Record(results=(result,)))
+        self.backend.settle()
+
+
+@pytest.fixture
+def site():
+    return Site()
+
+
+def test_lost_node_and_its_return_are_one_incident(site):
+    del site.nodes["n1"]
+    site.backend.lose("n1")
+    site.backend.settle()
+    (text,) = site.tell(400)
+    assert text.startswith("error: node n1 is offline")
+    assert "; moved: vip to n" in text
+
+    site.backend.come_back("n1")
+    site.added = [_problem("resource-not-running", "pages", severity="error")]
+    assert site.tell(30) == []
+    site.added = []
+
+    assert site.tell(200) == ["resolved: node n1 is offline"]
+    assert len({each["incident"]["id"] for each in site.messages}) == 1
+
+
+def test_problem_that_outlasts_the_return_of_a_node_gets_its_own_incident(site):
+    site.backend.lose("n3")
+    site.backend.settle()
+    site.tell(30)
+    site.backend.come_back("n3")
+    site.added = [_problem("pool-degraded", "lb")]
+
+    assert site.tell(200) == [
+        "resolved: node n3 is offline; remaining: lb is bad",
+        "warning: lb is bad",
+    ]
+
+
+def test_single_crash_is_reported_and_resolved_without_a_cleanup(site):
+    site.crash("web")
+
+    first, last = site.tell(120)
+
+    assert "monitor failed on n1" in first
+    assert site.messages[0]["incident"]["failovers"][0].startswith("web was restarted")
+    assert last.startswith("resolved: web")
+
+
+@pytest.mark.parametrize(("interval", "count"), [(7, 20), (150, 6)])
+def test_repeated_crashes_are_not_reported_each_time(site, interval, count):
+    for _ in range(count):
+        site.crash("web")
+        site.tell(interval)
+
+    assert site.phases()[-1] != "resolved"
+    assert len(site.messages) <= (2 if interval < 60 else 4), site.messages
+
+
+def test_planned_work_sends_nothing(site):
+    _hold(site.backend, HoldKind.STANDBY, "n1")
+    site.tell(30)
+    _hold(site.backend, HoldKind.BAN, "n3", "shop")
+    site.added = [_problem(planned=True)]
+
+    assert (site.tell(60), site.messages) == ([], [])
+
+
+def test_update_is_sent_for_an_error_and_at_once_for_an_outage(site):
+    error = _problem("resource-failed", "shop", severity="error")
+    steps = [
+        ([_problem("no-failover", "web")], 30, 1),
+        ([error], 5, 0),  # Too brief.
+        ([_problem("no-failover", "web")], 10, 0),
+        ([error], 30, 1),
+        ([{**error, "kind": "resource-not-running"}], 30, 0),
+        ([{**error, "outage": True}], 15, 1),
+        ([_problem("no-failover", "web")], 30, 0),
+        ([{**error, "outage": True}], 15, 0),
+        ([_problem("no-failover", "web")], int(UPDATE_GAP) + 10, 0),
+        ([{**error, "outage": True}], 15, 1),
+    ]
+
+    for number, (site.added, seconds, count) in enumerate(steps):
+        assert len(site.tell(seconds)) == count, number
+
+
+def test_update_is_sent_when_the_agent_asks_for_a_step(site):
+    site.added = [_problem("resource-degraded", "job", cause="it is starting")]
+    site.tell(40)
+
+    site.added = [_problem("resource-degraded", "job", cause="copy it by hand")]
+
+    assert site.tell(30) == ["update: warning: job is bad: copy it by hand"]
+
+
+@pytest.mark.parametrize(
+    ("other", "delay"),
+    [
+        (_problem("resource-degraded", "job"), 0),
+        (_problem("certificate", "web"), 0),
+        (_problem("no-failover", "shop"), 100),
+    ],
+)
+def test_unrelated_problem_neither_hides_nor_prolongs_an_incident(site, other, delay):
+    site.added = [other]
+    site.tell(delay)
+    site.added = [other, _problem("host-missing", "vip")]
+    site.tell(30)
+    site.added = [other]
+
+    assert site.tell(30) == ["resolved: vip is bad"]
+    assert site.phases() == ["opened", "opened", "resolved"]
+
+
+@pytest.mark.parametrize("is_delivered", [True, False])
+def test_successor_continues_an_incident(site, is_delivered):
+    site.added, site.is_down = [_problem("host-missing", "job")], not is_delivered
+    site.tell(20)
+
+    _hold(site.backend, HoldKind.BAN, "n2", "pager")
+    site.is_down = False
+    for name in site.nodes:
+        site.restart(name)
+    site.tell(60)
+    site.added = []
+    site.tell(60)
+
+    assert site.phases() == ["opened", "resolved"]
+
+
+def test_node_that_was_cut_off_does_not_report_that_after_its_return(site):
+    site.cut_off = site.unreachable = {"n3"}
+    site.local["n3"] = [_problem("no-quorum", "quorum", severity="error")]
+    site.backend.lose("n3")
+    site.tell(int(GATHER) + 8)
+
+    site.backend.come_back("n3")
+    site.cut_off = site.unreachable = set()
+    site.local["n3"] = []
+    site.tell(100)
+
+    assert site.phases() == ["opened", "resolved"]
+
+
+def test_loss_of_quorum_is_one_incident_of_the_remaining_node(site):
+    site.nodes = {"n3": site.nodes["n3"]}
+    site.cut_off = {"n3"}
+    site.local["n3"] = [
+        _problem("lease-lost", "node n3", severity="error"),
+        _problem("no-quorum", "quorum", severity="error"),
+    ]
+    assert site.tell(400) == ["error: quorum is bad; also: node n3 is bad"]
+
+    site.cut_off, site.local["n3"] = set(), []
+
+    assert site.tell(60) == ["resolved: quorum is bad"]

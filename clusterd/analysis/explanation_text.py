@@ -36,6 +36,8 @@ def placement_summary(finding: InstanceFinding) -> str:
         here = f"is starting on {places}"
     if finding.lost and len(finding.lost) == len(finding.now):
         here = f"was {role} on {places}, which is lost"
+    elif finding.is_blocked:
+        return f"is blocked on {places}, and may still be running, because:"
     chosen = (each.blocking for each in finding.nodes if each.node == finding.node)
     if any(each and each.subject is Subject.QUORUM for each in chosen):
         return f"{here}, and cannot be placed now, because:"
@@ -124,6 +126,9 @@ def what_if_outcome(finding: WhatIf, *, is_one: bool) -> str:
         about = "about" if finding.is_known else "at least"
         time = f" in {about} {format_seconds(finding.seconds)}"
     condition = ", if a retry succeeds" if finding.needs_retry else ""
+    if finding.confirm_off:
+        commands = (f"`clusterctl node confirm-off {e}`" for e in finding.confirm_off)
+        time = f", but only after {' and '.join(commands)}"
     quorum = "" if finding.has_quorum else ", and there would be no quorum"
     return f"→ {', '.join(ends)}{time}{condition}{quorum}"
 

@@ -242,6 +242,8 @@ def _advice(result: WhyNot, blocking: Check) -> Iterator[Line]:
             yield line(f"To lift the ban:  {command}")
         case Subject.NODE:
             yield line(f"To inspect the node:  clusterctl node show {result.node}")
+        case Subject.MANAGED if blocking.rule == "HIS-56":  # A failure blocks it.
+            yield line(f"After fixing the cause:  clusterctl cleanup {resource}")
         case Subject.MANAGED:
             yield line(
                 f"To see why the resource is unmanaged:  clusterctl status {resource}"

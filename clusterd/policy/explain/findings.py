@@ -114,6 +114,8 @@ class InstanceFinding:
     """The nodes in `now` that are lost, so that its state there is unknown."""
     starting: tuple[str, ...] = ()
     """The nodes in `now` on which its start is still pending."""
+    is_blocked: bool = False
+    """It has failed on a node in `now`, and the cluster neither stops nor moves it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

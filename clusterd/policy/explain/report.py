@@ -143,6 +143,7 @@ class _Reporter:
                 for each in leaf.active
                 if leaf.pending_task == "start" and each is leaf.pending_node
             ),
+            is_blocked=leaf.blocked and leaf.failed and bool(leaf.active),
         )
 
     def why_not(self, leaf: Resource, node: Node) -> WhyNot:

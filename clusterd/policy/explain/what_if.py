@@ -53,6 +53,8 @@ class WhatIf:
     """The nodes of the promoted instances afterwards; None if they do not change."""
     needs_retry: bool = False
     """This outcome needs a successful retry on a node where a resource has failed."""
+    confirm_off: tuple[str, ...] = ()
+    """The nodes that an operator must first confirm to be off."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -162,6 +164,9 @@ class WhatIfAnalysis:
             else all(each.seconds is not None for each in broken),
             has_quorum=w.quorate,
             promoted=promoted if is_failover else None,
+            confirm_off=tuple(
+                sorted({n for each in broken for n in each.confirmations})
+            ),
         )
 
 

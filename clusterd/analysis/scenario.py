@@ -46,6 +46,7 @@ from clusterd.state.held_resources import (
 )
 from clusterd.state.replicated import Replicated
 from clusterd.state.timing import cluster_timing, takeover_timing
+from clusterd.state.unready import describe_unready, unready_standbys, with_assumed_bans
 from clusterd.views.failover import failover_conditions
 from clusterd.views.lease_end import without_resources
 from clusterd.views.pair import without_untested_tiebreaker
@@ -164,7 +165,8 @@ def scenario_from(
     """
     replicated = _as_in_status(from_data(Replicated, data), status)
     replicated = without_untested_tiebreaker(replicated)
-    state = replicated.view(
+    unready = unready_standbys(replicated)
+    state = with_assumed_bans(replicated, unready).view(
         has_quorum=status["quorum"]["has"],
         now_wall=status["now_wall"] if at is None else at,
     )
@@ -177,7 +179,9 @@ def scenario_from(
         title=f"{cluster}, live state (config v{version})",
         state=state,
         history=replicated.history,
-        warnings=() if state.has_quorum else (stale,),
+        warnings=tuple(f"warning: {each}" for each in describe_unready(unready))
+        if state.has_quorum
+        else (stale,),
         witnesses=tuple(each for each in replicated.members if each.is_witness),
         conditions=failover_conditions(replicated),
         # An older daemon does not report its timing profile.

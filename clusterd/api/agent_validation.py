@@ -13,18 +13,16 @@ from clusterd.model.inheritance import possible_params
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Primitive, Resource, primitives_of
-from clusterd.model.secrets import secret_references
-from clusterd.state.bans import Bans, node_facts
+from clusterd.state.bans import Bans
 from clusterd.state.hosts import hosts_of
 from clusterd.state.readiness import (
     VALIDATIONS_MAX,
     Validation,
     ValidationQuery,
     ValidationResult,
-    mount_points,
 )
 from clusterd.state.replicated import Replicated
-from clusterd.views.relations import starts_first
+from clusterd.views.node_needs import validation_of
 from clusterd.wire.peer_calls import VALIDATE, Responses
 
 _SECONDS_MAX = 60.0
@@ -51,7 +49,8 @@ async def validate_changes(
         for node in (each.name for each in hosts_of(state, top.name)):
             has_room = node in selected and len(selected[node]) < VALIDATIONS_MAX
             if has_room and not bans.covers(node):
-                selected[node] += _validation(state, top, primitive, node)
+                validation = validation_of(state, top, primitive, node)
+                selected[node] += [validation] if validation else []
         await asyncio.sleep(0)  # Let heartbeats through.
     online = {each.name for each in state.hosts if each.state is MemberState.ONLINE}
     left = context.deadline - asyncio.get_running_loop().time()
@@ -97,26 +96,3 @@ def _changed(
                 by_agent.setdefault(each.agent.type, []).append((top, each))
     for turn in zip_longest(*by_agent.values()):
         yield from filter(None, turn)
-
-
-def _validation(
-    state: Replicated, top: Resource, primitive: Primitive, node: NodeName
-) -> Iterator[Validation]:
-    """Yield the check of a primitive on a node, if its parameters there are known."""
-    configuration = state.configuration
-    params, *others = possible_params(configuration, primitive, node_facts(state, node))
-    # A remote member gets a secret only once the configuration uses it.
-    if others or (state.is_remote(node) and any(secret_references(params))):
-        return
-    mounts = (each.rstrip("/") for each in mount_points(configuration))
-    is_on_mount = primitive.agent.type != "Filesystem" and any(
-        each in value for each in mounts for value in params.values()
-    )
-    yield Validation(
-        resource=primitive.name,
-        agent=primitive.agent.type,
-        params=params,
-        private=primitive.private,
-        # Another resource may first have to provide a file or an interface.
-        checks_node=starts_first(configuration, top, primitive) and not is_on_mount,
-    )

@@ -6,14 +6,19 @@ and raises RequestRefusedError if the request is invalid or unsafe.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple, cast
 
 from clusterd.api.arguments import PREVIEW, WITH_STATE
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error
-from clusterd.api.last_home import require_other_home
+from clusterd.api.last_home import (
+    confirmed_unready,
+    last_home_error,
+    require_other_home,
+)
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import (
     move_destination,
@@ -24,11 +29,18 @@ from clusterd.api.preview import (
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
 from clusterd.api.state_parts import scheduler_state
-from clusterd.model.names import NodeName
-from clusterd.model.transition import ActionKind
+from clusterd.model.names import NodeName, history_name
+from clusterd.model.transition import ActionKind, Transition
 from clusterd.state.command import Command, Forget, StartMove
 from clusterd.state.prediction import state_after_notifications
 from clusterd.state.replicated import Replicated
+from clusterd.state.unready import (
+    Unready,
+    describe_unready,
+    unready_standbys,
+    with_assumed_bans,
+    without_outdated_bans,
+)
 from clusterd.views.failover import replication_warnings
 from clusterd.wire.codec import to_data
 
@@ -49,6 +61,8 @@ class Change:
     """What the cluster will commit as a result; the plan includes its effect."""
     vacated: frozenset[NodeName] = frozenset()
     """The change is refused if a resource on these nodes has nowhere else to go."""
+    accepts_unready: bool = False
+    """A move proceeds even if it starts a resource that fails a readiness test."""
     removes_vote: bool = False
     """The response waits for Raft to follow, because a shutdown may come next."""
 
@@ -110,6 +124,9 @@ async def commit_change(
     if change.vacated:
         await require_other_home(context, change.vacated)
     is_move = isinstance(change.commands[0], StartMove)
+    found = unready_standbys(state) if is_move and not change.accepts_unready else ()
+    if unready := await confirmed_unready(context, found):
+        change = await context.isolated(_avoid_unready, change, unready)
     if context.is_dry_run or is_move or PREVIEW.read(context.request.args):
         return await context.isolated(_preview_and_commit, change)
     change = _with_warnings(change, state, simulate_commands(state, change.commands))
@@ -172,6 +189,12 @@ def change_response(
 
 async def preview_lines(context: RequestContext, simulated: Replicated) -> list[str]:
     """Return the plan for a state, including the starts that cleared failures allow."""
+    tested = context.state()
+    simulated = with_assumed_bans(simulated, unready_standbys(tested))
+    status = without_outdated_bans(
+        simulated.status, tested.configuration, simulated.configuration
+    )
+    simulated = replace(simulated, status=status)
     transition = await context.plan(simulated)
     cleared = [
         Forget(node=each.node, instance=each.instance)
@@ -181,6 +204,47 @@ async def preview_lines(context: RequestContext, simulated: Replicated) -> list[
     if cleared:
         transition = await context.plan(simulate_commands(simulated, cleared))
     return plan_lines(transition)
+
+
+async def _avoid_unready(
+    context: RequestContext, change: Change, unready: Sequence[Unready]
+) -> Change:
+    """Refuse a move that would start a resource on a node that fails its test.
+
+    A move without a target gets one, if that avoids the start.
+    """
+    (command,) = change.commands
+    assert isinstance(command, StartMove), "the caller has checked that"
+    state = state_after_notifications(simulate_commands(context.state(), [command]))
+    failing = _failing_starts(await context.plan(state), unready)
+    if not failing:
+        return change
+    if command.move.node is None:
+        assumed = with_assumed_bans(state, unready)
+        with suppress(RequestRefusedError):
+            node = move_destination(command.move, await context.plan(assumed), assumed)
+            aimed = StartMove(move=replace(command.move, node=node))
+            return await _avoid_unready(
+                context, replace(change, commands=(aimed,)), unready
+            )
+    raise last_home_error("; ".join(describe_unready(failing)))
+
+
+def _failing_starts(
+    transition: Transition, unready: Sequence[Unready]
+) -> list[Unready]:
+    """Return the failed tests of the resources that a plan stops and starts again."""
+    steps = {
+        (each.operation, history_name(each.instance), each.node)
+        for action in transition.actions
+        if (each := action.operation)
+    }
+    stopped = {name for operation, name, _ in steps if operation == "stop"}
+    return [
+        each
+        for each in unready
+        if each.resource in stopped and ("start", each.resource, each.node) in steps
+    ]
 
 
 async def _preview_move(

@@ -1,7 +1,8 @@
 """Refuse to vacate nodes if a resource that runs only there would stop."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error
@@ -16,10 +17,19 @@ from clusterd.state.command import SetHold
 from clusterd.state.prediction import state_after
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
+from clusterd.state.unready import (
+    Unready,
+    active_nodes,
+    describe_unready,
+    unready_standbys,
+    with_assumed_bans,
+)
 from clusterd.views.resources import resource_document
+from clusterd.wire.peer_calls import RETEST
 
 PLAN_WAIT = 10.0
 """Seconds after which the approximation replaces the plan."""
+_SENTENCES_MAX = 4
 _TRANSITIONS_MAX = 4
 """A start may have to wait for a later transition, as after a promotion."""
 
@@ -29,35 +39,72 @@ async def require_other_home(
 ) -> None:
     """Raise RequestRefusedError if a standby of `nodes` would stop a resource for good.
 
-    The scheduler decides. A node on which it cannot run must still be able to go to
-    standby, and considers only location constraints and bans.
+    The scheduler decides, without the nodes that fail a readiness test. A node on which
+    it cannot run must still be able to go to standby, and considers only those tests,
+    location constraints and bans.
     """
     state = context.state()
     if not any(_confined(nodes, state)):
         return
     context.require_quorum()
+    unready = await confirmed_unready(context, unready_successors(nodes, state))
     left = context.deadline - asyncio.get_running_loop().time()
     try:
         async with asyncio.timeout(min(PLAN_WAIT, left / 2)):
-            stranded = await context.isolated(_stranded_by_plan, nodes)
+            stranded = await context.isolated(_stranded_by_plan, nodes, unready)
     except (RequestRefusedError, TimeoutError):
-        stranded = list(_stranded(nodes, state, state))
+        assumed = with_assumed_bans(state, unready)
+        stranded = list(_stranded(nodes, assumed, assumed))
     if not stranded:
         return
     where = ", ".join(sorted(nodes))
     verb = "is the only node" if len(nodes) == 1 else "are the only nodes"
-    raise request_error(
-        "E-LAST-HOME",
-        f"{where} {verb} that can run {', '.join(stranded)} now",
-        "use --override=last-home to proceed; resources with no other node will stop",
-        Exit.NOT_SAFE,
+    text = f"{where} {verb} that can run {', '.join(stranded)} now"
+    raise last_home_error(
+        "; ".join([text, *describe_unready(unready)][:_SENTENCES_MAX])
     )
 
 
+def last_home_error(text: str) -> RequestRefusedError:
+    """Return the refusal that `--override last-home` skips."""
+    hint = "use --override=last-home to proceed; resources with no other node will stop"
+    return request_error("E-LAST-HOME", text, hint, Exit.NOT_SAFE)
+
+
+def unready_successors(nodes: frozenset[NodeName], state: Replicated) -> list[Unready]:
+    """Return the failed readiness tests that matter when `nodes` are vacated."""
+    return [
+        each
+        for each in unready_standbys(state)
+        if each.node not in nodes
+        and not in_standby(each.node, state)
+        and (top := state.configuration.top_of(each.resource))
+        and not nodes.isdisjoint(active_nodes(top, state))
+    ]
+
+
+async def confirmed_unready(
+    context: RequestContext, found: Sequence[Unready]
+) -> list[Unready]:
+    """Have the nodes repeat failed tests, so that a repair counts at once.
+
+    The result of a node that does not respond stands.
+    """
+    names: dict[NodeName, tuple[str, ...]] = {}
+    for each in found:
+        names[each.node] = (*names.get(each.node, ()), each.resource)
+    if names:
+        left = context.deadline - asyncio.get_running_loop().time()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(left / 4):
+                names |= (await context.backend.gather(RETEST, names)).results
+    return [each for each in found if each.resource in names[each.node]]
+
+
 async def _stranded_by_plan(
-    context: RequestContext, nodes: frozenset[NodeName]
+    context: RequestContext, nodes: frozenset[NodeName], unready: Sequence[Unready]
 ) -> list[ResourceName]:
-    before = context.state()
+    before = with_assumed_bans(context.state(), unready)
     holds = [SetHold(hold=Hold(kind=HoldKind.STANDBY, node=e)) for e in sorted(nodes)]
     after, stranded = simulate_commands(before, holds), []
     for _ in range(_TRANSITIONS_MAX):

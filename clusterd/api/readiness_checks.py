@@ -12,12 +12,11 @@ from clusterd.config.diagnostic import Code, Severity
 from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.loader import Loaded
 from clusterd.model.configuration import Configuration
-from clusterd.model.inheritance import ancestry
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.model.resource import Primitive, Resource, primitives_of
+from clusterd.model.resource import primitives_of
 from clusterd.model.user import Role
-from clusterd.state.bans import Bans, node_facts
+from clusterd.state.bans import Bans
 from clusterd.state.documents import HealthCheckDocument
 from clusterd.state.hosts import hosts_of
 from clusterd.state.name_lists import abbreviate
@@ -33,12 +32,11 @@ from clusterd.state.readiness import (
     is_closed_on_purpose,
     listener_ports,
     mount_points,
-    programs_of,
 )
 from clusterd.state.replicated import Replicated
 from clusterd.views.health import Finding, check_documents
+from clusterd.views.node_needs import program_needs
 from clusterd.views.readiness import MANAGER_HINT, port_hint, port_text, program_text
-from clusterd.views.relations import starts_first
 from clusterd.wire.peer_calls import READINESS
 
 REMOTES_MAX = 32
@@ -93,7 +91,7 @@ class _Survey:
             allowed = [each for each in hosts if not bans.covers(each)]
             for each in primitives_of(top):
                 addresses |= {ip for ip, _ in managed_addresses(configuration, each)}
-                for node, needs in _needs(state, top, each, allowed):
+                for node, needs in program_needs(state, top, each, allowed):
                     for parameter, program in needs:
                         users = self._users[node].setdefault(program, [])
                         users.append((each.name, parameter))
@@ -229,20 +227,3 @@ async def readiness_checks(
             name, passed[name], found_by_check, is_limited=bool(state.remotes)
         )
     ]
-
-
-def _needs(
-    state: Replicated, top: Resource, primitive: Primitive, nodes: Collection[NodeName]
-) -> Iterator[tuple[NodeName, list[tuple[str, Program]]]]:
-    """Yield what a primitive needs on each node; only rules make that differ."""
-    configuration, found = state.configuration, None
-    has_rules = any(each.rules for each in ancestry(configuration, primitive))
-    # A resource that starts earlier may create the interface.
-    is_first = starts_first(configuration, top, primitive)
-    for node in nodes:
-        if found is None or has_rules:
-            needs = programs_of(configuration, primitive, node_facts(state, node))
-            found = [
-                e for e in needs if is_first or e[1].kind is not ProgramKind.INTERFACE
-            ]
-        yield node, found

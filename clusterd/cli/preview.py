@@ -16,6 +16,7 @@ from clusterd.cli.session import Session
 from clusterd.model.configuration import Configuration
 from clusterd.state.fail_counts import end_pauses
 from clusterd.state.replicated import Replicated
+from clusterd.state.unready import without_outdated_bans
 from clusterd.views.new_checks import with_passing_checks
 from clusterd.wire.codec import from_data
 
@@ -54,6 +55,7 @@ def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScen
     """Return the scenario after a commit, which also ends all backoff pauses."""
     parsed = from_data(Configuration, configuration)
     status = end_pauses(Replicated(status=scenario.state.status)).status
+    status = without_outdated_bans(status, scenario.state.configuration, parsed)
     changed = Replicated(
         configuration=parsed, members=scenario.state.members, status=status
     )

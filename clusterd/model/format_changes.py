@@ -196,3 +196,6 @@ that was restored from a backup still counted as having its commits."""
 INCIDENT_ALERTS_FORMAT = 6
 """Every full member can send the alerts of `events: incidents`. Before, an old daemon
 sends nothing for that value."""
+PERIODIC_READINESS_FORMAT = 6
+"""Each full member keeps testing whether it could start the resources, and reports the
+failures as findings. Before, it does not: an old daemon would list them as problems."""

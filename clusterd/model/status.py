@@ -36,6 +36,10 @@ class HoldKind(Enum):
     UNMANAGE = "unmanage"
 
 
+READINESS_AUTHOR = "readiness test"
+"""The author of the bans that predictions assume; see `state.unready`."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hold:
     """A lasting operator request, with its author, reason and wall-clock period.

@@ -1,13 +1,16 @@
 """Describe what a failover waits for, and find resources that cannot fail over."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice
 
 from clusterd.model.activity import has_never_run
+from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Colocation
 from clusterd.model.data_loss import data_refusals, required_replicas, staying_instances
 from clusterd.model.drain import is_service_stopped
 from clusterd.model.exclusive import release_in_force
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.promotion import has_one_primary
@@ -32,8 +35,10 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
+from clusterd.state.unready import unready_standbys
 from clusterd.views.pair import failover_obstacle
 from clusterd.views.promotion import SCORE_HINT, nodes_in_role, promotion_obstacles
+from clusterd.views.relations import PAIRS_MAX, colocation_pairs
 
 NEEDS_FENCING = (
     "a lost node must be fenced before the resource can fail over, but there is no"
@@ -120,7 +125,8 @@ def failover_obstacles(
     if general is not None and state.configuration.properties.fencing is not False:
         yield Obstacle(resource="the cluster", cause=general.cause, hint=general.hint)
     unfenced = _unfenced(state, protection)
-    has_errors = any(
+    unready = {(e.resource, e.node): e.cause for e in unready_standbys(state)}
+    has_errors = bool(unready) or any(
         each.last_failure and each.last_failure.code in _HARD_ERRORS
         for each in state.status.history.values()
     )
@@ -150,7 +156,7 @@ def failover_obstacles(
         targets = _targets(together, document["nodes"], state)
         name = resource.name
         if targets and (
-            cause := _faults_everywhere(together, targets, state, reported)
+            cause := _faults_everywhere(together, targets, state, reported, unready)
         ):
             hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
@@ -356,16 +362,18 @@ def _faults_everywhere(
     targets: Sequence[NodeName],
     state: Replicated,
     reported: Collection[str],
+    unready: Mapping[tuple[ResourceName, NodeName], str],
 ) -> str:
-    """Describe the hard errors and promotion scores that rule out all the targets.
+    """Describe the errors, failed tests and promotion scores that rule out all targets.
 
     Empty if one is usable, or only constraints and `reported` clones are in the way.
     """
     parts = [part for each in together for part in primitives_of(each)]
     colocations = list(_colocations_of(together, state))
-    nodes: dict[str, list[str]] = {}
+    nodes: dict[tuple[str, str], list[str]] = {}
     for node in targets:
         errors = [_hard_error(each, node, state) for each in parts]
+        failed = [each.name for each in parts if (each.name, node) in unready]
         is_excluded = False
         for each, other in colocations:
             if each.score <= -INFINITY:
@@ -376,10 +384,16 @@ def _faults_everywhere(
                 elif promotion_obstacles(state, other, [node]):
                     errors.append(f"{other.name} cannot be promoted")
         if error := next(filter(None, errors), ""):
-            nodes.setdefault(error, []).append(node)
+            nodes.setdefault((error, ""), []).append(node)
+        elif failed:
+            text, cause = f"{failed[0]} cannot start", unready[failed[0], node]
+            nodes.setdefault((text, f": {cause}"), []).append(node)
         elif not is_excluded:
             return ""
-    return "; ".join(f"{text} on {abbreviate(where)}" for text, where in nodes.items())
+    return "; ".join(
+        f"{text} on {abbreviate(where)}{cause}"
+        for (text, cause), where in nodes.items()
+    )
 
 
 def _colocations_of(
@@ -387,15 +401,21 @@ def _colocations_of(
 ) -> Iterator[tuple[Colocation, Resource]]:
     """Yield their mandatory colocations of either sign, with the other resource."""
     names = {name for each in resources for name in names_within(each)}
-    for each in state.configuration.constraints:
-        if (
-            isinstance(each, Colocation)
-            and each.resource in names
-            and abs(each.score) >= INFINITY
-            and each.node_attribute is None
-            and (other := state.configuration.top_of(each.with_resource)) is not None
+    for each in _mandatory_colocations(state.configuration):
+        if each.resource in names and (
+            other := state.configuration.top_of(each.with_resource)
         ):
             yield each, other
+
+
+@IdentityCache
+def _mandatory_colocations(configuration: Configuration) -> list[Colocation]:
+    return [
+        pair
+        for constraint in configuration.constraints
+        for pair in islice(colocation_pairs(constraint), PAIRS_MAX)
+        if abs(pair.score) >= INFINITY and pair.node_attribute is None
+    ]
 
 
 def _hard_error(primitive: Primitive, node: NodeName, state: Replicated) -> str:

@@ -9,6 +9,7 @@ from clusterd.state.findings import Finding, findings_by_source, reported_findin
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
+from clusterd.state.unready import UNREADY_KIND
 from clusterd.views.problem_document import problem
 
 
@@ -37,7 +38,8 @@ def node_finding_problems(state: Replicated, node: NodeName) -> list[ProblemDocu
 def _merged(found: Iterable[tuple[NodeName, Finding]]) -> Iterator[ProblemDocument]:
     alike: dict[tuple[str, str, str], dict[str, Finding]] = {}
     for node, each in sorted(found):
-        alike.setdefault((each.kind, each.what, each.text), {})[node] = each
+        if each.kind != UNREADY_KIND:
+            alike.setdefault((each.kind, each.what, each.text), {})[node] = each
     for (kind, what, text), by_node in sorted(alike.items()):
         nodes, first = [*by_node], next(iter(by_node.values()))
         cause = first.cause

@@ -356,6 +356,17 @@ READINESS = PeerCall(
     needs_leader=False,
     timeout=2.0,
 )
+RETEST = PeerCall(
+    prefix=b"retest ",
+    purpose="repeat its readiness tests",
+    request=_json(tuple[str, ...]),
+    response=_json(tuple[str, ...]),
+    on_full=Callers.FULL,
+    on_remote=Callers.NOBODY,
+    needs_leader=False,
+    timeout=3.0,
+)
+"""The argument names primitives, and the result those that still cannot start."""
 VALIDATE = PeerCall(
     prefix=b"validate ",
     purpose="validate resources",

@@ -86,6 +86,7 @@ CONSTANTS = {
     "peer readiness prefix": "clusterd.wire.peer_calls:READINESS.prefix",
     "peer agent report prefix": "clusterd.wire.peer_calls:AGENT_REPORTS.prefix",
     "peer test alert prefix": "clusterd.wire.peer_calls:TEST_ALERT.prefix",
+    "peer retest prefix": "clusterd.wire.peer_calls:RETEST.prefix",
     "peer validation prefix": "clusterd.wire.peer_calls:VALIDATE.prefix",
     "peer port probe prefix": "clusterd.wire.peer_calls:PROBE_PORTS.prefix",
     "peer file content prefix": "clusterd.wire.peer_calls:FILE_CONTENT.prefix",

@@ -386,6 +386,10 @@ class FakeBackend:
             {k: await self.respond(call, k, v) for k, v in requests.items()}
         )
 
+    def retest(self, _node: NodeName, names):
+        """Return the primitives that still fail their readiness test: all of them."""
+        return names
+
     async def respond(self, call: PeerCall, node: NodeName, request):
         """Return a node's result of a peer request, or a `Failure`."""
         if call is calls.PROXY_CHECK:
@@ -405,6 +409,7 @@ class FakeBackend:
             calls.KILL_AGENT: self._kill_agent,
             calls.READINESS: lambda *_: self.readiness(node, request),
             calls.RELOAD: self.installations.reload,
+            calls.RETEST: lambda *_: self.retest(node, request),
             calls.SECRET: self._store_secret,
             calls.STAGE_SECRET: self._stage_secret,
             calls.AWAIT_SECRETS: self._await_secrets,

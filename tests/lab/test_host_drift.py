@@ -285,6 +285,25 @@ class TestDebianServices:
         assert "lisen" in self.shown(pair, "reload-failed")["cause"]
         assert holder.run("cat", "/run/nginx.pid") == pid
 
+    def test_unit_that_is_masked_on_the_standby_prevents_a_planned_outage(self, pair):
+        holder = self.holder(pair, "nginx")
+        (idle,) = (each for each in pair.nodes if each.name != holder.name)
+        pid = holder.run("cat", "/run/nginx.pid")
+
+        idle.run("systemctl", "mask", "nginx")
+        pair.wait("the problem", lambda: self.shown(pair, "no-failover"))
+        found = self.shown(pair, "no-failover")
+        for command in (f"standby {holder.name}", "move nginx"):
+            pair.site.ctl(f"{command} --yes --wait", may_fail=True)
+        undisturbed = holder.run("cat", "/run/nginx.pid") == pid
+        idle.run("systemctl", "unmask", "nginx")
+        pair.site.ctl("move nginx --yes --wait")
+
+        cause = f"nginx cannot start on {idle.name}: nginx.service is masked"
+        assert (found["what"], found["cause"], undisturbed) == ("nginx", cause, True)
+        assert not self.shown(pair, "no-failover")
+        assert self.holder(pair, "nginx").name == idle.name
+
     def test_keepalived_with_the_same_address_is_named_by_its_node(self, pair):
         self.holder(pair, "nginx")
         _, idle = pair.restore()

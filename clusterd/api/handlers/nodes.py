@@ -22,6 +22,7 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
+from clusterd.api.last_home import unready_successors
 from clusterd.api.preconditions import (
     require_distinct_addresses,
 )
@@ -46,6 +47,7 @@ from clusterd.state.formats import FORMAT_1
 from clusterd.state.membership import has_no_links
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby
+from clusterd.state.unready import describe_unready
 from clusterd.views.resources import resource_document
 
 methods = MethodGroup("Nodes")
@@ -132,6 +134,8 @@ def standby(
         else f"{node} is already in standby"
         for node in nodes
     ]
+    unready = describe_unready(unready_successors(frozenset(pending), state))
+    summary += (f"warning: {each}" for each in unready)
     vacated = frozenset(() if "last-home" in override else pending)
     return Change(commands=tuple(commands), summary=tuple(summary), vacated=vacated)
 

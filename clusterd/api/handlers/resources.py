@@ -27,6 +27,7 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
+from clusterd.api.last_home import unready_successors
 from clusterd.api.peers import ask
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup, Remote, Web
@@ -61,6 +62,7 @@ from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_standby, parts_of
 from clusterd.state.restart import can_reload, is_single_unit
+from clusterd.state.unready import describe_unready
 from clusterd.views.agents import agent_document
 from clusterd.views.load_balancers import describe_wait
 from clusterd.views.promotion import score_obstacle
@@ -127,7 +129,9 @@ def move(
     """Move a resource, or the promoted role of a clone, without leaving a constraint.
 
     Refused with `E-NOT-STAY` if the scheduler would move it back, and with `E-NOT-SAFE`
-    if the instance on `node` may lack data, unless `override` lists `outdated`.
+    if the instance on `node` may lack data, unless `override` lists `outdated`. Refused
+    with `E-LAST-HOME` if a resource would move to a node that fails its readiness test,
+    unless `override` lists `last-home`.
     """
     name = known_resource(resource, state)
     target = None if node is None else known_node(node, state)
@@ -170,7 +174,23 @@ def move(
         )
     )
     summary = f"{name}  {source} → {target or 'elsewhere'}"
-    return Change(commands=(started,), summary=(summary,))
+    return _move_change(state, started, summary, override)
+
+
+def _move_change(
+    state: Replicated, started: StartMove, summary: str, override: Texts
+) -> Change:
+    if "last-home" not in override:
+        return Change(commands=(started,), summary=(summary,))
+    move = started.move
+    sources = frozenset([move.source] if move.source else [])
+    unready = (
+        e for e in unready_successors(sources, state) if move.node in (None, e.node)
+    )
+    warnings = (f"warning: {each}" for each in describe_unready(unready))
+    return Change(
+        commands=(started,), summary=(summary, *warnings), accepts_unready=True
+    )
 
 
 def _move_promoted_role(
@@ -223,7 +243,7 @@ def _move_promoted_role(
     summary = (
         f"{clone.name}  promoted on {source or 'no node'} → {target or 'elsewhere'}"
     )
-    return Change(commands=(StartMove(move=started),), summary=(summary,))
+    return _move_change(state, StartMove(move=started), summary, override)
 
 
 def _require_candidate(clone: Clone, node: NodeName, state: Replicated) -> None:

@@ -128,8 +128,10 @@ def unpin(
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @message_option
 @click.option(
-    "--override", type=click.Choice(["outdated"]), multiple=True,
-    help="Promote an instance that may lack data, and lose the changes that it lacks.",
+    "--override", type=click.Choice(["outdated", "last-home"]), multiple=True,
+    help="Skip a safety check. outdated: promote an instance that may lack data, and"
+    " lose the changes that it lacks; last-home: move even to a node that fails a"
+    " readiness test.",
 )  # fmt: skip
 @change_command
 def move(

@@ -1,12 +1,12 @@
 """`clusterctl standby`, `maintenance` and `online`: prepare for planned work."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Unpack
 
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changes import ChangeOptions, run_change
+from clusterd.cli.changes import ChangeOptions, run_change, wants_wait
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import filter_status
 from clusterd.cli.errors import CommandLineError
@@ -20,6 +20,7 @@ from clusterd.cli.options import (
     node_option,
 )
 from clusterd.cli.session import Session
+from clusterd.state.documents import ResourceDocument
 
 
 class StandbyOptions(ChangeOptions):
@@ -69,13 +70,18 @@ def standby(
         "until_reboot": options["until_reboot"],
         "override": list(options["override"]),
     }
+    is_summarized = wants_wait(session, options) and not (
+        options["dry_run"] or session.is_data_output
+    )
+    resources = session.status()["resources"] if is_summarized else []
+    hosted = {e["name"] for e in resources if not set(targets).isdisjoint(e["nodes"])}
     return run_change(
         session,
         "standby",
         args,
         options,
         undo=f"clusterctl online {' '.join(targets)}",
-        summarize=lambda _: _drain_summary(session, targets),
+        summarize=lambda _: _drain_summary(session, targets, hosted),
     )
 
 
@@ -94,15 +100,34 @@ def _target_nodes(
     return [e["name"] for e in status["nodes"] if e["name"] not in nodes]
 
 
-def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
-    """Return a message that says whether these nodes still run resources."""
+def _drain_summary(
+    session: Session, nodes: Sequence[str], hosted: Collection[str]
+) -> str:
+    """Say whether the nodes are empty, and what they `hosted` runs elsewhere."""
     status = session.status()
     busy = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
     if not busy:
         verb = "is" if len(nodes) == 1 else "are"
-        return f"{', '.join(nodes)} {verb} drained and ready for maintenance work"
+        drained = f"{', '.join(nodes)} {verb} drained"
+        down = [
+            each["name"]
+            for each in status["resources"]
+            if each["name"] in hosted and _is_down(each)
+        ]
+        if not down:
+            return f"{drained} and ready for maintenance work"
+        return (
+            f"{drained}, but no other node runs {', '.join(down)}; see: clusterctl"
+            f" explain {down[0]}"
+        )
     name, count = busy[0]["name"], busy[0]["resources"]
     return f"{name} still runs {count} resource(s); see: clusterctl node show {name}"
+
+
+def _is_down(resource: ResourceDocument) -> bool:
+    """Tell whether a resource runs nowhere, or is a group that lacks a member."""
+    is_partial = resource["running"] < resource["expected"]
+    return not resource["running"] or (resource["kind"] == "group" and is_partial)
 
 
 @click.command(cls=Command)

@@ -5,6 +5,7 @@ import contextlib
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
+from functools import partial
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -14,9 +15,11 @@ from clusterd.daemon.membership.certificates import CertificateManager, watch_ex
 from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
 from clusterd.daemon.monitoring.expiry import watch_service_certificates
 from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.agent_queries import validate_resources
 from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.peers.port_tests import PortTester
 from clusterd.daemon.peers.readiness import ReadinessTester, watch_tools
+from clusterd.daemon.peers.readiness_watch import ReadinessWatch
 from clusterd.host.clock import wall_time
 from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
 from clusterd.host.unit_files import is_systemd_running
@@ -34,7 +37,7 @@ from clusterd.views.disks import (
     disk_text,
     reported_level,
 )
-from clusterd.wire.peer_calls import PROBE_PORTS, READINESS, ROTATE_CA
+from clusterd.wire.peer_calls import PROBE_PORTS, READINESS, RETEST, ROTATE_CA
 
 E_co = TypeVar("E_co", bound=AnyEngine, covariant=True)
 
@@ -64,7 +67,13 @@ class Membership(ABC, Generic[E_co]):
         self._ports = PortTester(engine)
         engine.calls.handlers.add(PROBE_PORTS, self._ports.serve)
         ports = None if engine.identity.is_remote else self._ports
-        engine.calls.handlers.add(READINESS, ReadinessTester(paths, ports).serve)
+        tester = ReadinessTester(paths, ports)
+        engine.calls.handlers.add(READINESS, tester.serve)
+        validate = partial(validate_resources, engine)
+        self._readiness = ReadinessWatch(
+            engine.identity.name, engine.state, engine.findings, tester, validate
+        )
+        engine.calls.handlers.add(RETEST, self._readiness.serve)
 
     @abstractmethod
     async def start_engine(self) -> None:
@@ -86,6 +95,7 @@ class Membership(ABC, Generic[E_co]):
             if not engine.identity.is_remote:
                 self._spawn(self._ports.run())
                 self._spawn(watch_service_certificates(engine, paths.secrets))
+                self._spawn(self._readiness.run())
 
     @abstractmethod
     async def stop(self) -> None:

@@ -1,11 +1,13 @@
-"""Test whether this node could take resources over, for `apply` and health."""
+"""Test whether this node could take resources over."""
 
 import asyncio
 import os
 import pwd
 import socket
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import TypeVar
 
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.paths import Paths
@@ -13,9 +15,10 @@ from clusterd.daemon.peers.port_tests import PortTester
 from clusterd.host.agent_files import find_agent, is_init_script, uses_sdk
 from clusterd.host.other_software import active_firewall, competing_managers
 from clusterd.host.programs import access_problem, program_problem
+from clusterd.host.secret_files import SecretUnavailableError, read_secret
 from clusterd.host.tool_directory import repair_tool_directory
 from clusterd.model.agent import AgentName
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.state.readiness import (
     ENDPOINTS_MAX,
     NOT_INSTALLED,
@@ -24,8 +27,11 @@ from clusterd.state.readiness import (
     Readiness,
     ReadinessQuery,
 )
+from clusterd.views.node_needs import Needs
 from clusterd.views.readiness import tools_finding
 from clusterd.wire.peer_calls import GRACE, READINESS, Failure
+
+T = TypeVar("T")
 
 _TOOLS_INTERVAL = 30.0
 
@@ -44,10 +50,7 @@ class ReadinessTester:
         deadline = asyncio.get_running_loop().time() + READINESS.seconds(query) - GRACE
         try:
             async with asyncio.timeout_at(deadline):
-                await self._reading.acquire()
-                task = asyncio.create_task(asyncio.to_thread(self._inspect, query))
-                task.add_done_callback(lambda _: self._reading.release())
-                found = await asyncio.shield(task)
+                found = await self._read(lambda: self._inspect(query))
         except TimeoutError:
             return Failure("reading its files timed out")
         listeners = query.listeners[:ENDPOINTS_MAX]
@@ -58,6 +61,43 @@ class ReadinessTester:
                     name = await asyncio.to_thread(active_firewall) if closed else ""
                 return replace(found, closed=closed, untested=untested, firewall=name)
         return replace(found, untested=listeners)
+
+    async def missing(
+        self, needs: Sequence[Needs], mounts: tuple[str, ...]
+    ) -> dict[ResourceName, str]:
+        """Return the first unusable program or secret of each primitive with one."""
+        return await self._read(lambda: self._missing(needs, mounts))
+
+    async def _read(self, read: Callable[[], T]) -> T:
+        await self._reading.acquire()
+        task = asyncio.create_task(asyncio.to_thread(read))
+        task.add_done_callback(lambda _: self._reading.release())
+        return await asyncio.shield(task)
+
+    def _missing(
+        self, needs: Sequence[Needs], mounts: tuple[str, ...]
+    ) -> dict[ResourceName, str]:
+        programs = {program for each in needs for program in each.programs}
+        problems = {each: self._problem(each, mounts) for each in programs}
+        found = {}
+        for each in needs:
+            causes = [
+                f"{program.name} is not installed"
+                if problems[program] == NOT_INSTALLED
+                else problems[program]
+                for program in each.programs
+            ]
+            causes += map(self._secret_problem, each.secrets)
+            if cause := next(filter(None, causes), ""):
+                found[each.resource] = cause
+        return found
+
+    def _secret_problem(self, name: str) -> str:
+        try:
+            read_secret(self._paths.secrets, name)
+        except SecretUnavailableError as error:
+            return str(error)
+        return ""
 
     def _inspect(self, query: ReadinessQuery) -> Readiness:
         managers = competing_managers(query.subjects) if query.programs else ()

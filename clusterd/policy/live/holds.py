@@ -21,7 +21,7 @@ from clusterd.model.reset_limit import RESETS_MAX, limited_resources
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
-from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Move
 from clusterd.policy.live.cib_failures import is_blocked_before_start
 from clusterd.policy.live.promotions import corrections, paused_instances
 from clusterd.policy.live.remote_members import remote_members
@@ -268,14 +268,18 @@ def _of_hold(number: int, hold: Hold, state: ClusterState) -> Iterator[HoldLocat
                 )
     if hold.kind not in (HoldKind.BAN, HoldKind.PIN):
         return
+    is_assumed = hold.author == READINESS_AUTHOR
     yield HoldLocation(
         id=f"hold-{number}",
-        what=hold.kind.value,
-        author=_attribution(hold),
+        what=f"{hold.resource} cannot start there: {hold.message}"
+        if is_assumed
+        else hold.kind.value,
+        author=hold.author if is_assumed else _attribution(hold),
         resource=hold.resource,
         node=hold.node,
         score=-INFINITY if hold.kind is HoldKind.BAN else INFINITY,
         is_promotion=hold.is_promotion,
+        is_hold=not is_assumed,
     )
 
 

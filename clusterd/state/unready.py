@@ -1,0 +1,98 @@
+"""Read the results of the periodic readiness tests from the replicated state.
+
+A node reports them as findings. Predictions and preconditions see them as bans, which
+are added to a copy of the state: the cluster's own plans never depend on them.
+"""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+
+from clusterd.model.activity import may_be_active
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Resource, primitives_of
+from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Status
+from clusterd.state.findings import Finding, reported_findings
+from clusterd.state.name_lists import abbreviate
+from clusterd.state.replicated import Replicated
+
+UNREADY_KIND = "host-unready"
+"""The kind of the findings. They are no problems themselves; see `views.failover`."""
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Unready:
+    """A primitive that could not start on a node, and why."""
+
+    resource: ResourceName
+    node: NodeName
+    cause: str
+
+
+def unready_finding(resource: ResourceName, cause: str) -> Finding:
+    """Return the finding that a primitive could not start on the reporting node."""
+    return Finding(UNREADY_KIND, resource, f"{resource} cannot start", cause)
+
+
+def unready_standbys(state: Replicated) -> list[Unready]:
+    """Return the failed tests of running resources on nodes that do not run them."""
+    found = []
+    for node, finding in reported_findings(state):
+        if finding.kind != UNREADY_KIND:
+            continue
+        name = ResourceName(finding.what)
+        top = state.configuration.top_of(name)
+        if top and (nodes := active_nodes(top, state)) and node not in nodes:
+            found.append(Unready(name, node, finding.cause))
+    return sorted(found)
+
+
+def active_nodes(top: Resource, state: Replicated) -> set[NodeName]:
+    """Return the nodes on which any primitive of `top` may be active."""
+    return {
+        node
+        for part in primitives_of(top)
+        for node in state.status.nodes_with(part.name)
+        if (history := state.status.of(node, part.name)) and may_be_active(history)
+    }
+
+
+def describe_unready(found: Iterable[Unready]) -> Iterator[str]:
+    """Yield a sentence for each resource and cause, with the nodes."""
+    nodes: dict[tuple[str, str], list[str]] = {}
+    for each in found:
+        nodes.setdefault((each.resource, each.cause), []).append(each.node)
+    for (resource, cause), where in nodes.items():
+        yield f"{resource} cannot start on {abbreviate(where)}: {cause}"
+
+
+def with_assumed_bans(state: Replicated, found: Iterable[Unready]) -> Replicated:
+    """Return the state with a ban for each failed test, for a prediction."""
+    bans = tuple(
+        Hold(
+            kind=HoldKind.BAN,
+            node=each.node,
+            resource=each.resource,
+            author=READINESS_AUTHOR,
+            message=each.cause,
+        )
+        for each in found
+    )
+    if not bans:
+        return state
+    holds = (*state.status.holds, *bans)
+    return replace(state, status=replace(state.status, holds=holds))
+
+
+def without_outdated_bans(
+    status: Status, tested: Configuration, new: Configuration
+) -> Status:
+    """Drop the assumed bans of the resources that `new` changes or removes."""
+    holds = tuple(
+        each
+        for each in status.holds
+        if each.author != READINESS_AUTHOR
+        or each.resource is None
+        or new.top_of(each.resource) == tested.top_of(each.resource)
+    )
+    return status if len(holds) == len(status.holds) else replace(status, holds=holds)

@@ -1,0 +1,172 @@
+"""The periodic readiness test of a node."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from clusterd.daemon.engine.finding_reporter import FindingReporter
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peers.readiness import ReadinessTester
+from clusterd.daemon.peers.readiness_watch import (
+    CONFIRM_AFTER,
+    PASS_INTERVAL,
+    ReadinessWatch,
+)
+from clusterd.host.agent_files import BUILTIN_AGENT_DIRECTORY
+from clusterd.host.secret_files import write_secret
+from clusterd.state.command import SetAttributes
+from clusterd.state.findings import findings_change
+from clusterd.state.readiness import ValidationResult
+from tests.fakes.backend import FakeBackend
+
+VIP = "{agent: clusterd:VIP, params: {ip: 192.0.2.%d}}"
+
+
+def script(command, more=""):
+    params = f"start_command: {command}, monitor_command: /bin/true{more}"
+    return f"{{agent: clusterd:Script, params: {{{params}}}}}"
+
+
+class Standby:
+    """The watch of n2, in a cluster whose resources run on n1."""
+
+    def __init__(self, directory, resources, rest=""):
+        listed = ", ".join(f"{name}: {text}" for name, text in resources.items())
+        self.backend = FakeBackend.with_nodes(
+            "n1", "n2", text=f"resources: {{{listed}}}\n{rest}"
+        )
+        self.backend.lose("n2")
+        self.backend.settle()
+        self.backend.come_back("n2")
+        self.backend.settle()
+        self.paths = Paths(
+            data=directory, secrets=directory, agents=(BUILTIN_AGENT_DIRECTORY,)
+        )
+        self.now, self.validated, self.objections = 0.0, [], {}
+        self.restart()
+
+    def restart(self):
+        state = self.backend.state
+        self.findings = FindingReporter("n2", state, self.backend.propose, [].append)
+        tester = ReadinessTester(self.paths, None)
+        self.watch = ReadinessWatch("n2", state, self.findings, tester, self._validate)
+
+    async def _validate(self, query):
+        names = [each.resource for each in query.validations]
+        self.validated += names
+        return [
+            ValidationResult(is_finished=True, reason=self.objections.get(each, ""))
+            for each in names
+        ]
+
+    def after(self, passes):
+        for _ in range(passes):
+            self.now += asyncio.run(self.watch.test(self.now))
+        return {each.what: each.cause for each in self.findings.current}
+
+
+def test_missing_program_is_reported_from_its_second_pass_until_its_repair(tmp_path):
+    program = tmp_path / "serve"
+    node = Standby(tmp_path, {"app": script(program)})
+
+    assert (node.after(1), node.now) == ({}, CONFIRM_AFTER)
+    assert node.after(1) == {"app": f"{program} does not exist"}
+    assert node.now == CONFIRM_AFTER + PASS_INTERVAL
+
+    program.symlink_to("/bin/true")
+    assert node.after(1) == {}
+
+
+def test_restarted_daemon_keeps_its_findings(tmp_path):
+    node = Standby(tmp_path, {"app": script("/usr/bin/absent"), "vip": VIP % 1})
+    node.objections["vip"] = "no interface"
+    found = node.after(2)
+    state = node.backend.state()
+    change = findings_change(state, "n2", "readiness", node.findings.current)
+    node.backend.commit(SetAttributes(changes=(change,)))
+
+    node.restart()
+
+    assert node.after(1) == found
+    assert found.keys() == {"app", "vip"}
+
+
+def test_nothing_is_reported_before_the_upgrade_is_finalized(tmp_path):
+    node = Standby(tmp_path, {"app": script("/usr/bin/absent")})
+    node.backend.replicated = replace(node.backend.replicated, format=5)
+
+    assert node.after(3) == {}
+
+
+def test_missing_secret_is_reported(tmp_path):
+    node = Standby(tmp_path, {"app": script("/bin/true", ", environment: secret:env")})
+    assert "cannot read secret `env`" in node.after(2)["app"]
+
+    write_secret(tmp_path, "env", "A=1")
+    assert node.after(1) == {}
+
+
+MOUNT = "{agent: clusterd:Filesystem, params: {device: /dev/sdx, directory: /srv/d}}"
+GROUP = "groups: {g: {members: [first, app]}}"
+ORDER = "constraints: {order: [{first: first, then: app}]}"
+BANNED = """nodes: {n2: {}}
+constraints: {location: [{resource: app, node: n2, score: -inf}]}"""
+
+
+@pytest.mark.parametrize(
+    ("first", "app", "rest", "is_reported"),
+    [
+        (VIP % 1, script("/srv/absent"), GROUP, True),
+        (MOUNT, script("/srv/absent"), GROUP, True),
+        (MOUNT, script("/srv/d/absent"), GROUP, False),
+        (script("/bin/true"), script("/srv/absent"), GROUP, False),
+        (script("/bin/true"), script("/srv/absent"), ORDER, False),
+        (script("/bin/true"), script("/bin/true", ", user: absent"), GROUP, False),
+        (script("/bin/true"), script("/usr/bin/absent"), GROUP, True),
+        (VIP % 1, script("/usr/bin/absent", ", ignore_errors: true"), "", False),
+        (VIP % 1, script("/usr/bin/absent"), BANNED, False),
+    ],
+)
+def test_only_what_prevents_a_start_is_reported(
+    tmp_path, first, app, rest, is_reported
+):
+    node = Standby(tmp_path, {"first": first, "app": app}, rest)
+
+    assert [*node.after(2)] == ["app"] * is_reported
+
+
+def test_agents_take_turns_with_one_validation_in_a_pass(tmp_path):
+    addresses = {f"vip{each}": VIP % each for each in range(1, 9)}
+    process = "{agent: clusterd:Process, params: {command: /bin/true}}"
+    node = Standby(tmp_path, {**addresses, "app": process})
+
+    node.after(12)
+
+    assert len(node.validated) == 12
+    assert set(node.validated) == {*addresses, "app"}
+    assert node.validated.count("app") == 4
+
+
+def test_objection_keeps_its_first_wording_and_ends_with_a_retest(tmp_path):
+    node = Standby(tmp_path, {"vip": VIP % 1})
+    node.objections["vip"] = "error in /tmp/a"
+    node.after(1)
+    node.objections["vip"] = "error in /tmp/b"
+
+    assert node.after(3) == {"vip": "error in /tmp/a"}
+    assert asyncio.run(node.watch.serve("n1", ("vip",))) == ("vip",)
+
+    node.objections.clear()
+    assert asyncio.run(node.watch.serve("n1", ("vip",))) == ()
+    assert node.after(0) == {}
+
+
+def test_running_resource_is_not_validated(tmp_path):
+    node = Standby(tmp_path, {"vip": VIP % 1})
+    node.backend.lose("n1")
+    node.backend.settle()
+
+    node.after(3)
+
+    assert (node.backend.running, node.validated) == ({("n2", "vip")}, [])

@@ -21,6 +21,14 @@ start) touch "$0.running";;
 stop) rm -f "$0.running";;
 monitor) [ -e "$0.running" ] || exit 7;;
 esac"""
+# The nodes share a host, so a probe on n2 would find the process of n1.
+SERVICE = """
+nodes: {n2: {}}
+resources:
+  app: {agent: clusterd:Process, params: {command: sleep 600, workdir: WORKDIR}}
+constraints:
+  location: [{resource: app, node: n2, score: 0, discovery: never}]
+"""
 
 
 @pytest.mark.long
@@ -48,6 +56,37 @@ def test_non_voter_reports_a_missing_agent_and_then_the_lost_quorum() -> None:
         check = other.ctl("status", "--check")
         assert check.stdout.startswith("CLUSTER CRITICAL: no quorum")
         assert "clusterd_status_last_known 1.0" in other.must("metrics").stdout
+
+
+def test_standby_that_cannot_start_a_resource_is_reported_and_not_used() -> None:
+    with machines("n1", "n2") as (first, second):
+        first.bootstrap()
+        workdir = first.directory / "work"
+        workdir.mkdir()
+        applied = first.apply(SERVICE.replace("WORKDIR", str(workdir)))
+        assert applied.returncode == 0, applied.stderr
+
+        def places() -> list[str]:
+            (app,) = first.status()["resources"]
+            return app["nodes"] if app["state"] == "started" else []
+
+        def causes() -> list[str]:
+            found = first.status()["problems"]
+            return [each["cause"] for each in found if each["what"] == "app"]
+
+        first.wait("the start", places)
+        workdir.rmdir()
+        second.join(first.token())
+        cause = f"app cannot start on n2: directory `{workdir}` not found"
+        first.wait("the problem", lambda: causes() == [cause])
+
+        assert "E-LAST-HOME" in first.ctl("standby", "n1").stderr
+        assert "E-LAST-HOME" in first.ctl("move", "app").stderr
+        assert places() == ["n1"]
+
+        workdir.mkdir()
+        first.must("move", "app", "--wait")
+        assert (places(), causes()) == (["n2"], [])
 
 
 def test_node_is_online_when_its_join_returns() -> None:

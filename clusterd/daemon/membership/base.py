@@ -20,7 +20,7 @@ from clusterd.daemon.peers.handlers import add_handlers
 from clusterd.daemon.peers.port_tests import PortTester
 from clusterd.daemon.peers.readiness import ReadinessTester, watch_tools
 from clusterd.daemon.peers.readiness_watch import ReadinessWatch
-from clusterd.host.clock import wall_time
+from clusterd.host.clock import steady_time, wall_time
 from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.model.configuration import Configuration
@@ -95,7 +95,7 @@ class Membership(ABC, Generic[E_co]):
             if not engine.identity.is_remote:
                 self._spawn(self._ports.run())
                 self._spawn(watch_service_certificates(engine, paths.secrets))
-                self._spawn(self._readiness.run())
+                self._spawn(self._readiness.run(partial(_is_connected, engine)))
 
     @abstractmethod
     async def stop(self) -> None:
@@ -115,6 +115,11 @@ class Membership(ABC, Generic[E_co]):
     def _cancel_tasks(self) -> None:
         for task in self._tasks:
             task.cancel()
+
+
+def _is_connected(engine: AnyEngine) -> bool:
+    facts = engine.machine.facts(steady_time())
+    return facts.lease_valid and not (facts.is_catching_up or facts.is_behind)
 
 
 async def _watch_disk_space(

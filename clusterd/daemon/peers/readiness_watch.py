@@ -63,11 +63,16 @@ class ReadinessWatch:
         self._validated_at: dict[ResourceName, float] = {}
         self._turn_at: dict[str, float] = {}
 
-    async def run(self) -> None:
-        """Test until the task is cancelled."""
+    async def run(self, is_connected: Callable[[], bool]) -> None:
+        """Test until the task is cancelled.
+
+        A node that is cut off pauses: its results would be outdated when it returns.
+        """
         wait = CONFIRM_AFTER
         while True:
             await asyncio.sleep(wait)
+            if not is_connected():
+                continue
             try:
                 wait = await self.test(steady_time())
             except Exception as error:  # noqa: BLE001  # A bug must not end it silently.

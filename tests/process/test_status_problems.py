@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.process.local_daemon import machines
 from tests.process.remote_cluster import request
 
@@ -21,13 +22,9 @@ start) touch "$0.running";;
 stop) rm -f "$0.running";;
 monitor) [ -e "$0.running" ] || exit 7;;
 esac"""
-# The nodes share a host, so a probe on n2 would find the process of n1.
 SERVICE = """
-nodes: {n2: {}}
 resources:
   app: {agent: clusterd:Process, params: {command: sleep 600, workdir: WORKDIR}}
-constraints:
-  location: [{resource: app, node: n2, score: 0, discovery: never}]
 """
 
 
@@ -61,6 +58,7 @@ def test_non_voter_reports_a_missing_agent_and_then_the_lost_quorum() -> None:
 def test_standby_that_cannot_start_a_resource_is_reported_and_not_used() -> None:
     with machines("n1", "n2") as (first, second):
         first.bootstrap()
+        second.join(first.token())
         workdir = first.directory / "work"
         workdir.mkdir()
         applied = first.apply(SERVICE.replace("WORKDIR", str(workdir)))
@@ -76,9 +74,8 @@ def test_standby_that_cannot_start_a_resource_is_reported_and_not_used() -> None
 
         first.wait("the start", places)
         workdir.rmdir()
-        second.join(first.token())
         cause = f"app cannot start on n2: directory `{workdir}` not found"
-        first.wait("the problem", lambda: causes() == [cause])
+        wait_until("the problem", lambda: causes() == [cause], timeout=90, interval=0.5)
 
         assert "E-LAST-HOME" in first.ctl("standby", "n1").stderr
         assert "E-LAST-HOME" in first.ctl("move", "app").stderr

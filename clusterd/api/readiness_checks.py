@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from clusterd.api.agent_validation import validate_changes
 from clusterd.api.config_checks import managed_addresses
 from clusterd.api.context import RequestContext
+from clusterd.api.last_home import confirmed_unready
 from clusterd.config.diagnostic import Code, Severity
 from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.loader import Loaded
@@ -34,6 +35,7 @@ from clusterd.state.readiness import (
     mount_points,
 )
 from clusterd.state.replicated import Replicated
+from clusterd.state.unready import unready_standbys
 from clusterd.views.health import Finding, check_documents
 from clusterd.views.node_needs import program_needs
 from clusterd.views.readiness import MANAGER_HINT, port_hint, port_text, program_text
@@ -203,7 +205,19 @@ async def readiness_checks(
     survey = _Survey(state)
     await survey.ask(context, nodes, state.configuration)
     findings: dict[str, list[Finding]] = {name: [] for name in _PASSED}
-    for problem, affected in survey.problems().items():
+    problems = survey.problems()
+    # The periodic test also covers secrets and the agents' own checks.
+    explained = {(e.resource, node) for e, found in problems.items() for node in found}
+    others = [
+        each
+        for each in unready_standbys(state)
+        if each.node in nodes and (each.resource, each.node) not in explained
+    ]
+    for each in await confirmed_unready(context, others):
+        text = f"resource `{each.resource}` cannot start"
+        problem = _Problem("programs", text, each.cause, _PROGRAM_HINT)
+        problems.setdefault(problem, []).append(each.node)
+    for problem, affected in problems.items():
         if problem.cause != NOT_INSTALLED:  # The check `agents` has that.
             text = problem.describe(affected).replace("`", "")
             is_error = problem.check == "programs"

@@ -87,6 +87,15 @@ def test_status_has_no_failover_while_no_standby_is_ready(site, affected):
     assert site.problems() == {}
 
 
+def test_health_names_a_single_unready_standby(site):
+    site.report(site.standbys[:1])
+
+    checks = json.loads(site.run("cluster health -o json").stdout)["checks"]
+
+    text = f"resource nginx cannot start on {site.standbys[0]}: {MASKED}"
+    assert [each["text"] for each in checks if each["check"] == "programs"] == [text]
+
+
 def test_banned_node_is_no_standby(site):
     first, second = site.standbys
     site.report([first])

@@ -96,7 +96,10 @@ def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cel
         for each in entries
         if each["kind"] in _FAILURE_KINDS and each["text"] != incident["what"]
     ]
+    lost = {each["node"] for each in entries if each["kind"] == "node-lost"}
+    back = [e["node"] for e in entries if e["kind"] == "node-online"]
     lines: list[Cell] = [f"· {_abbreviate(decided)}"] if decided else []
+    lines += [f"· {node} is online again" for node in back if node in lost]
     return [*lines, Span(f"✖ {_abbreviate(failed)}", Style.BAD)] if failed else lines
 
 

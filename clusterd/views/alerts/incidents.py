@@ -288,7 +288,8 @@ def _message(
     document, began_wall = entry["document"], entry.get("began_wall", 0.0)
     problems = [e["document"] for e in sorted(found.values(), key=_rank, reverse=True)]
     others = distinct(each["text"] for each in problems if each != document)
-    failovers, moves = [], []
+    failovers: list[str] = []
+    moves: list[str] = []
     if phase == "resolved":
         title = entry.get("title") or document["text"]
         text = f"resolved: {title}{_listed('remaining', others)}"

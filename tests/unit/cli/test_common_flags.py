@@ -22,6 +22,7 @@ READ_ONLY = {
     *("cluster health", "cluster info", "constraint why", "lb render"),
     *("resource check", "resource failcount", "resource relations"),
     *("fencing test", "file get", "user whoami", "cluster backup", "lb export"),
+    "alert test",
 }
 AGENT_TOOLS = {"agent lint", "agent new", "agent run", "agent trace", "agent validate"}
 """For the author of an agent; they do not use a cluster."""

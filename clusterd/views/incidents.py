@@ -9,7 +9,6 @@ restart loop, and the loss and return of a node.
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from clusterd.model.backoff import MAX_PAUSE, STABLE_AFTER
 from clusterd.model.names import InstanceName, history_name
 from clusterd.model.reason import is_check_failure
 from clusterd.state.documents import HistoryDocument, IncidentDocument
@@ -18,8 +17,9 @@ from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 INCIDENT_GAP = 2.0
 """Seconds without an event after which the next one starts a new incident."""
-_LOOP_GAP = STABLE_AFTER + MAX_PAUSE
-"""Seconds within which another failed monitor continues the incident of a resource."""
+_LOOP_GAP = 120.0
+"""Seconds within which another failed monitor continues the incident of a resource.
+That is twice the longest pause between restarts."""
 
 _CONSEQUENCES = frozenset(
     {

@@ -128,7 +128,11 @@ def test_missing_promotion_score_is_detected(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "test"),
     [
-        ("is_running && return 0\n    mkdir", "mkdir", "a_stop_leaves_nothing"),
+        (
+            "is_running && report_process && return 0\n    mkdir",
+            "mkdir",
+            "a_stop_leaves_nothing",
+        ),
         ("is_running || return 7", "return 0", "a_life"),
         ("</dev/null >/dev/null 2>&1 &", "&", "keeps_none_of_its_pipes"),
         ("exit 3 ;;", "exit 0 ;;", "nobody_knows"),
@@ -158,7 +162,9 @@ def test_agent_with_megabytes_of_output_does_not_block(tmp_path: Path) -> None:
 
 def test_hanging_agent_is_killed_at_its_advised_timeout(tmp_path: Path) -> None:
     text = agent_template("shell", "Shop")
-    hanging = text.replace("is_running && return 0", "trap '' TERM; sleep 60", 1)
+    hanging = text.replace(
+        "is_running && report_process && return 0", "trap '' TERM; sleep 60", 1
+    )
     limit = 'name="start" timeout="'
     before, found, after = hanging.partition(limit)
     assert found

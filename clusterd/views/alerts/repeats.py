@@ -1,12 +1,12 @@
 """Leave out the history entries that a failing resource repeats without end."""
 
-from clusterd.model.backoff import FREE_RESTARTS, MAX_PAUSE
 from clusterd.state.documents import HistoryDocument
 from clusterd.views.alerts.failovers import WAS_LOST
 from clusterd.views.alerts.messages import FAILOVER
 from clusterd.views.legacy_text import entry_operation
 
-SERIES_GAP = 5 * MAX_PAUSE
+_SENT_MAX = 3
+SERIES_GAP = 300.0
 """Seconds without such an entry after which the next one is reported again."""
 _REPEATED = ("failed", "notification-failed", "fencing-failed", FAILOVER)
 
@@ -29,4 +29,4 @@ class RepeatFilter:
         count, last_wall = self._series.get(key, (0, wall))
         count = count + 1 if abs(wall - last_wall) < SERIES_GAP else 1
         self._series[key] = count, wall
-        return count > FREE_RESTARTS + 1
+        return count > _SENT_MAX

@@ -30,6 +30,7 @@ class DataDirectory:
     def __init__(self, path: str) -> None:
         self.path = path
         self._state_path = f"{path}/grastate.dat"
+        self._view_path = f"{path}/gvwstate.dat"
         self._history_path = f"{path}/clusterd-history"
         # A transfer by `mariadb-backup` deletes the files that have another ending.
         self._join_path = f"{path}/clusterd-sst_in_progress"
@@ -43,6 +44,11 @@ class DataDirectory:
     def was_member(self) -> bool:
         """Whether a Galera server has run on this directory."""
         return os.path.exists(self._state_path)
+
+    @property
+    def has_crashed_in_cluster(self) -> bool:
+        """Whether the last server ended without leaving its primary component."""
+        return os.path.exists(self._view_path)
 
     @property
     def has_data(self) -> bool:
@@ -122,7 +128,7 @@ class DataDirectory:
         The file only serves automatic recovery of the primary component. The other
         members still wait for the crashed identity and would reject it for 15 s.
         """
-        remove_file(f"{self.path}/gvwstate.dat")
+        remove_file(self._view_path)
 
     def _write(self, path: str, text: str) -> None:
         """Write a file as the directory's owner, so that a transfer can replace it."""

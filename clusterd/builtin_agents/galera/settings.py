@@ -18,6 +18,8 @@ FORMER_DATADIR = "/var/lib/mysql"
 GROUP_PORT = 4567
 """Galera's `base_port`, unless `wsrep_provider_options` sets it."""
 _SST_PORT = 4444
+_SUSPECT_TIMEOUT = 5.0
+"""Galera's default of `evs.suspect_timeout`, in seconds."""
 _PROVIDERS = (
     "/usr/lib/galera/libgalera_smm.so",
     "/usr/lib64/galera-4/libgalera_smm.so",
@@ -108,11 +110,7 @@ class Settings:
 
         `member_port` is the port in `members`, or 0.
         """
-        options = {
-            name.strip(): text.strip()
-            for each in self.value("wsrep-provider-options").split(";")
-            for name, _, text in [each.partition("=")]
-        }
+        options = self._provider_options
         base = _port_of(":" + options.get("base_port", "")) or member_port or GROUP_PORT
         return (
             member_port or _port_of(options.get("gmcast.listen_addr", "")) or base,
@@ -120,12 +118,26 @@ class Settings:
             _port_of(self.value("wsrep-sst-receive-address")) or _SST_PORT,
         )
 
+    @property
+    def suspect_timeout(self) -> float:
+        """The seconds of silence after which Galera begins to evict a member."""
+        seconds = parse_period(self._provider_options.get("evs.suspect_timeout", ""))
+        return _SUSPECT_TIMEOUT if seconds is None else seconds
+
     def find_tool(self, name: str) -> str | None:
         """Return the path of a program, preferably from the server's installation."""
         home = self.value("basedir").rstrip("/")
         folders = (os.path.dirname(self.program), f"{home}/bin", f"{home}/scripts")
         found = (find_program(f"{folder}/{name}") for folder in folders)
         return next(filter(None, found), None) or find_program(name)
+
+    @property
+    def _provider_options(self) -> dict[str, str]:
+        return {
+            name.strip(): text.strip()
+            for each in self.value("wsrep-provider-options").split(";")
+            for name, _, text in [each.partition("=")]
+        }
 
     def _find_provider(self) -> str:
         name = "wsrep-provider"
@@ -154,6 +166,20 @@ def parse_options(words: "Sequence[str]") -> dict[str, str]:
         if word.startswith("--")
         for name, _, text in [word[2:].partition("=")]
     }
+
+
+def parse_period(text: str) -> float | None:
+    """Return the seconds of a period such as `PT1M30S` or `2.5`; None if invalid."""
+    import re  # noqa: PLC0415  # Not for monitors.
+
+    number = r"(\d+(?:\.\d*)?|\.\d+)"
+    if re.fullmatch(number, text):
+        return float(text)
+    match = re.fullmatch(rf"PT(?:{number}H)?(?:{number}M)?(?:{number}S)?", text)
+    if match is None or not any(match.groups()):
+        return None
+    hours, minutes, seconds = map(float, match.groups("0"))
+    return hours * 3600 + minutes * 60 + seconds
 
 
 def _parse_help(output: str) -> dict[str, str]:

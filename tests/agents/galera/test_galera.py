@@ -5,8 +5,10 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.builtin_agents.galera.mariadb import query_mariadb
 from tests.agents.galera.members import (
     MARKS,
+    THREE_MEMBERS,
     await_monitor,
     clients,
     crash,
@@ -14,6 +16,7 @@ from tests.agents.galera.members import (
     home,
     monitor,
     must,
+    socket_of,
     sql,
 )
 from tests.agents.runner import PATH
@@ -62,6 +65,28 @@ def test_cluster_bootstraps_joins_and_survives_a_full_outage(nodes, board):
     must(first, "demote", "stop", "stop")
     must(second, "stop")
     assert [node.run("monitor").code for node in nodes] == [7, 7]
+
+
+@pytest.mark.long
+@THREE_MEMBERS
+def test_crashed_server_joins_only_after_its_eviction(nodes):
+    """Both changes in one view can cost the other members their primary component."""
+
+    def views():
+        query = "SHOW STATUS LIKE 'wsrep_cluster_conf_id'"
+        (number,) = query_mariadb(socket_of(nodes[0]), query, seconds=60).values()
+        return int(number)
+
+    form(nodes)
+    before = views()
+
+    crash(nodes[2])
+    must(nodes[2], "demote", "promote")
+    assert views() == before + 2
+
+    must(nodes[2], "demote")
+    rejoined = nodes[2].run("promote", timeout=120)
+    assert (rejoined.code, "eviction" in rejoined.stderr) == (0, False)
 
 
 @pytest.mark.long

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.builtin_agents.galera.mariadb import query_mariadb
+from clusterd.ocf.process import identify
 from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import machines
@@ -108,7 +109,9 @@ def shell(node, script):
 def crash(node):
     """Kill the server, as a power loss would."""
     with suppress(FileNotFoundError, ProcessLookupError):
-        os.killpg(node.pid(), signal.SIGKILL)
+        pid = node.pid()
+        os.killpg(pid, signal.SIGKILL)
+        wait("the server's exit", lambda: identify(pid) is None, interval=0.02)
 
 
 def must(node, *actions):

@@ -12,6 +12,7 @@ from heapq import heapify, heappop, heappush
 
 from clusterd.model.reason import Reason
 from clusterd.policy.live.address_conflicts import conflict_orderings
+from clusterd.policy.live.address_failover import address_failovers
 from clusterd.policy.live.context import DecisionContext
 from clusterd.policy.live.exclusion import Exclusions
 from clusterd.policy.live.pending import Change, PendingOperation, PendingOperations
@@ -19,6 +20,7 @@ from clusterd.policy.live.removed_order import removed_orderings
 from clusterd.policy.live.retries import pause_reason
 from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
+from clusterd.policy.world.resource import Resource
 
 HISTORY_TASKS = frozenset({"delete", "lrm_delete", "clear_failcount"})
 """History cleanups, which nothing waits for. See also `failure_expiry`."""
@@ -56,6 +58,7 @@ def order_actions(context: DecisionContext) -> ActionOrder:
         synapse.action: tuple(_inputs(context, synapse.action, synapse.inputs))
         for synapse in context.decision.graph.synapses
     }
+    _unblock_address_starts(context, inputs)
     for action, fencing in _ended_by_fencing(context, tuple(inputs)):
         inputs[action] = (*inputs[action], fencing)
     for action, stop in removed_orderings(context, tuple(inputs)):
@@ -79,6 +82,31 @@ def order_actions(context: DecisionContext) -> ActionOrder:
     ).select(ordered)
     _flatten(ready, inputs, action_order)
     return action_order
+
+
+def _unblock_address_starts(context: DecisionContext, inputs: Inputs) -> None:
+    """Let an address start beside a healthy instance while its clone recovers."""
+    for each in address_failovers(context.state):
+        address = context.world.by_id.get(each.address)
+        clone = context.world.by_id.get(each.clone)
+        if address is None or clone is None:
+            continue
+        changing = {
+            action.node
+            for leaf in clone.leaves()
+            for action in leaf.actions
+            if action in inputs and action.task in ("start", "stop")
+        }
+        targets = {leaf.assigned_node for leaf in address.leaves()} - {None}
+        if targets & changing or any(e and e.name not in each.healthy for e in targets):
+            continue
+        for action, firsts in inputs.items():
+            if action.task == "start" and _is_within(action, address):
+                inputs[action] = tuple(e for e in firsts if not _is_within(e, clone))
+
+
+def _is_within(action: Action, top: Resource) -> bool:
+    return action.resource is not None and action.resource.top is top
 
 
 def _waits_for_its_turn(context: DecisionContext, stop: Action, inputs: Inputs) -> bool:

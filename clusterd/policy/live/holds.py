@@ -4,7 +4,7 @@ Bans, pins and moves become location constraints. Standby and maintenance become
 attributes and resource meta-attributes.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from clusterd.model.backoff import describe_pause, has_failed_stop, is_ignored_stop
@@ -22,11 +22,12 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.rule_matching import RuleFacts
 from clusterd.model.score import INFINITY
 from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Move
+from clusterd.policy.live.address_failover import address_failovers
 from clusterd.policy.live.cib_failures import is_blocked_before_start
 from clusterd.policy.live.promotions import corrections, paused_instances
 from clusterd.policy.live.remote_members import remote_members
 
-SERVING_PROXY_SCORE = 100_000
+SERVING_SCORE = 100_000
 """Outweighs stickiness and preferences, but not a pin or a ban."""
 
 
@@ -37,7 +38,7 @@ class HoldLocation:
     It also keeps a resource off a remote member that no constraint selects, keeps a
     clone off a node where its stop has failed, it has to rejoin or its start is paused,
     keeps a resource that resets hosts from starting, corrects a promotion score, or
-    draws a load balancer's address to a proxy that can serve.
+    draws an address to a proxy that can serve or to a healthy clone instance.
     """
 
     id: str
@@ -76,6 +77,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
     yield from _reset_bans(state)
     yield from _blocked_bans(state)
     yield from _serving_proxies(state)
+    yield from _healthy_instances(state)
     for each in corrections(state):
         yield HoldLocation(
             id=f"promotion-{each.node}-{each.clone}",
@@ -204,29 +206,54 @@ def _start_bans(
 
 
 def _serving_proxies(state: ClusterState) -> Iterator[HoldLocation]:
-    """Favour the nodes of `Status.preferred`; a ban could stop the address."""
+    """Favour the nodes of `Status.preferred`."""
+    what = "its proxy can serve more pools"
+    for name, nodes in state.status.preferred.items():
+        if state.configuration.top_of(name) is not None:  # The state may be a part.
+            yield from _preferences(state, name, nodes, "serving", what, SERVING_SCORE)
+
+
+def _healthy_instances(state: ClusterState) -> Iterator[HoldLocation]:
+    """Draw addresses away from failed clone instances, at most as their colocation."""
+    for each in address_failovers(state):
+        yield from _preferences(
+            state,
+            each.address,
+            each.preferred,
+            f"healthy-{each.clone}",
+            f"{each.clone} has not failed there",
+            min(each.score, SERVING_SCORE),
+        )
+
+
+def _preferences(
+    state: ClusterState,
+    name: ResourceName,
+    nodes: Iterable[NodeName],
+    identity: str,
+    what: str,
+    score: int,
+) -> Iterator[HoldLocation]:
+    """Favour these nodes; a negative score for the others could stop the resource."""
     configuration = state.configuration
 
     def facts(node: NodeName) -> RuleFacts:
         labels = labels_of(configuration, state.status, node)
         return RuleFacts(attributes={**labels, "#uname": node})
 
-    for name, nodes in state.status.preferred.items():
-        if configuration.top_of(name) is None:
-            continue  # The state is a part of the cluster.
-        targets = targets_by_resource(configuration)[name]
-        allowed = AllowedNodes(configuration, targets, facts)
-        # In an opt-in cluster, a score would itself allow the node.
-        for node in filter(allowed.allows, nodes):
-            yield HoldLocation(
-                id=f"serving-{node}-{name}",
-                what="its proxy can serve more pools",
-                author="",
-                resource=name,
-                node=node,
-                score=SERVING_PROXY_SCORE,
-                is_hold=False,
-            )
+    targets = targets_by_resource(configuration)[name]
+    allowed = AllowedNodes(configuration, targets, facts)
+    # In an opt-in cluster, a score would itself allow the node.
+    for node in filter(allowed.allows, nodes):
+        yield HoldLocation(
+            id=f"{identity}-{node}-{name}",
+            what=what,
+            author="",
+            resource=name,
+            node=node,
+            score=score,
+            is_hold=False,
+        )
 
 
 def _is_scheduled(top: Resource) -> bool:

@@ -1,5 +1,7 @@
 """Keep a load balancer's address up while its crashed proxy restarts beside it.
 
+This matters if the address cannot move to another proxy (`address_failover`).
+
 The generated order "proxy, then address" is mandatory, so that a planned restart of the
 proxy first drains and stops the address. A proxy that has crashed has nothing to drain,
 and restarting the address would only prolong the outage. The order is advisory until

@@ -110,7 +110,6 @@ FAULTS = (
         choose=_vip_node,
         inject=_kill(HAPROXY),
         heal=_clean_up,
-        moves=False,
         mutes=False,
     ),
     Fault(

@@ -1,4 +1,4 @@
-"""A crashed proxy restarts under its address; every other restart stops the address."""
+"""A crashed proxy restarts under a pinned address; every other restart stops it."""
 
 from clusterd.config.loader import load
 from clusterd.executor.inputs import AgentExited, Noticed
@@ -11,6 +11,7 @@ PROXY = "web-haproxy"
 BALANCER = text(
     pool="members: [192.0.2.21]", resources="nodes: {n1: {}, n2: {}, n3: {}}"
 )
+PINNED = BALANCER + "constraints: {location: [{resource: web, node: n1, score: inf}]}"
 
 
 class MonitoredCluster(Cluster):
@@ -45,7 +46,7 @@ def changes(cluster, node):
 
 
 def test_crashed_proxy_restarts_without_its_address():
-    cluster = MonitoredCluster(BALANCER)
+    cluster = MonitoredCluster(PINNED)
     (holder,) = cluster.where("web")
 
     crash_proxy(cluster, holder)
@@ -57,7 +58,7 @@ def test_crashed_proxy_restarts_without_its_address():
 
 
 def test_new_plans_during_the_restart_leave_the_address_alone():
-    cluster = MonitoredCluster(BALANCER)
+    cluster = MonitoredCluster(PINNED)
     (holder,) = cluster.where("web")
     computer = cluster.world.computers[holder]
     computer.is_holding_back = True
@@ -85,7 +86,7 @@ def test_crash_of_another_proxy_leaves_the_address_alone():
 
 
 def test_address_leaves_a_node_whose_proxy_does_not_start_again():
-    cluster = MonitoredCluster(BALANCER)
+    cluster = MonitoredCluster(PINNED)
     (holder,) = cluster.where("web")
     failed = AgentExited(run="", status=1)
     cluster.world.computers[holder].faults[PROXY, "start"] = failed
@@ -99,7 +100,7 @@ def test_address_leaves_a_node_whose_proxy_does_not_start_again():
 
 
 def test_address_is_not_kept_beside_a_proxy_that_waits_for_its_backoff():
-    cluster = MonitoredCluster(BALANCER)
+    cluster = MonitoredCluster(PINNED)
     (holder,) = cluster.where("web")
     for _ in range(3):
         crash_proxy(cluster, holder)

@@ -323,6 +323,16 @@ def test_runner_is_never_adopted(node, name):
     assert "ancestor" in result.evidence_detail
 
 
+def test_unit_of_an_api_service_is_process_and_is_killed(node, service, name):
+    unit = service("ExecStart=/bin/sleep 1031")
+
+    result = node.shipped(name, "ApiService", "start", unit=unit)
+
+    assert result.evidence == "process", result.evidence_detail
+    node.kill(name)
+    assert node.count("/bin/sleep 1031") == 0
+
+
 def test_service_started_through_systemctl_is_stop(node):
     unit = "[Service]\nExecStart=/bin/sleep 1000\nRestart=always\n"
     node.host.add({f"{e}.service": unit for e in ("tomcat", "helper", "unrelated")})

@@ -392,6 +392,7 @@ def _attributed_changes(inspection: _Inspection) -> list[Change]:
 
     A change belongs to the overlapping starts that name it, or else to all of them.
     A service that nobody names belongs only to the agents that use `systemctl`.
+    The resource's own unit is no change: `_unit_processes` judges it.
     """
     if inspection.changes is None:
         before = inspection.snapshot
@@ -407,8 +408,12 @@ def _attribute(inspection: _Inspection, changes: list[Change]) -> list[Change]:
     address_starts = filter(is_address_agent, inspection.overlapping)
     own = own.difference(*map(claimed_names, address_starts))  # It only binds to those.
     starts_units = uses_systemctl(Path(inspection.request.argv[0]))
+    facts = unit_facts(inspection.request)
+    own_units = () if facts is None else facts.units
     found = []
     for change in changes:
+        if change.needs_claim and not change.names.isdisjoint(own_units):
+            continue
         is_suspect = starts_units or not change.needs_claim
         is_unclaimed = is_suspect and change.names.isdisjoint(others)
         if is_unclaimed or not change.names.isdisjoint(own):

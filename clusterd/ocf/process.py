@@ -111,6 +111,25 @@ def is_hanging(pid: int) -> bool:
     return status.get("State:") == "D" and bool(pending & _SIGKILL_MASK)
 
 
+def cpu_time(pid: int) -> float | None:
+    """Return the CPU seconds that all threads of a process have used; None if gone."""
+    try:
+        # The clock ID that clock_getcpuclockid(3) returns on Linux.
+        return time.clock_gettime(~pid << 3 | 2)
+    except OSError:
+        return None
+
+
+def is_runnable(pid: int) -> bool:
+    """Tell whether a thread of a process is running or waiting for a CPU."""
+    try:
+        threads = os.listdir(f"/proc/{pid}/task")  # noqa: PTH208  # pathlib costs 9 ms.
+    except OSError:
+        return False
+    stats = (read_text(f"/proc/{pid}/task/{each}/stat") for each in threads)
+    return any(each.rpartition(")")[2].startswith(" R") for each in stats)
+
+
 def exit_status(process: Process) -> int | None:
     """Return the wait status of a zombie; None if it runs or has been reaped."""
     fields = _stat(process.pid)

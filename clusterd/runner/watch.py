@@ -4,6 +4,7 @@ An agent writes its pids, one per line, to the file named by CLUSTERD_WATCH. The
 comes from OCF_RESKEY_ip, and a link-local one's interface from OCF_RESKEY_nic. Both are
 kept in files so that a new runner can resume. The file CLUSTERD_WATCH.log may name a
 log in memory, which is kept small also while maintenance has stopped the monitors.
+CLUSTERD_WATCH.worker may name a process and its socket, to be checked for `stalls`.
 """
 
 import os
@@ -21,13 +22,15 @@ from clusterd.ocf.process import is_hanging
 from clusterd.ocf.service import LOG_LIMIT
 from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
+from clusterd.runner.stalls import StallDetector, parse_worker
 
 _PIDS_MAX = 64
 """Processes watched per instance; any more are assumed to be its workers."""
 _KILLED_MAX = 10_000
 _BYTES_PER_PID = 64
-_ADDRESS, _LOG, _KILLED = ".address", ".log", ".killed"
-_LOG_INTERVAL = 1.0
+_ADDRESS, _LOG, _KILLED, _WORKER = ".address", ".log", ".killed", ".worker"
+_POLL_INTERVAL = 1.0
+"""Seconds between two checks of the logs and the workers."""
 
 
 class ResourceWatcher:
@@ -40,7 +43,7 @@ class ResourceWatcher:
         self._directory = directory
         self._notify = notify
         self._watched: dict[str, _Watched] = {}
-        self._has_log_timer = False
+        self._has_timer = False
         self._link_monitor = LinkMonitor(self._address_lost)
         loop.on_readable(self._link_monitor.fileno(), self._link_monitor.read)
 
@@ -57,7 +60,7 @@ class ResourceWatcher:
         for file in sorted(self._directory.iterdir()):
             if file.suffix == _ADDRESS:
                 self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
-            elif file.suffix not in (_LOG, _KILLED):
+            elif file.suffix not in (_LOG, _KILLED, _WORKER):
                 self._refresh(unquote(file.name), "")
 
     def watch(self, instance: str, ip: str, nic: str) -> None:
@@ -78,7 +81,7 @@ class ResourceWatcher:
         """Stop watching an instance, because it is being stopped or restarted."""
         file = self._file(instance)
         file.unlink(missing_ok=True)
-        for suffix in (_ADDRESS, _LOG, _KILLED):
+        for suffix in (_ADDRESS, _LOG, _KILLED, _WORKER):
             file.with_suffix(suffix).unlink(missing_ok=True)
         watched = self._watched.pop(instance, None)
         if watched is None:
@@ -102,25 +105,29 @@ class ResourceWatcher:
             watched.log = os.fsdecode(
                 self._file(instance).with_suffix(_LOG).read_bytes()
             )
-        if not self._has_log_timer:
-            self._limit_logs()
+        with suppress(OSError):
+            report = self._file(instance).with_suffix(_WORKER).read_bytes()
+            if (worker := parse_worker(os.fsdecode(report))) != watched.worker:
+                watched.worker = worker
+        if not self._has_timer:
+            self._poll()
         watched.gone &= pids
         for pid in watched.pidfds.keys() - pids:
             self._close(watched, pid)
         for pid in sorted(pids - watched.pidfds.keys() - watched.gone):
             self._open(instance, watched, pid)
 
-    def _limit_logs(self) -> None:
-        self._has_log_timer = False
-        for path in filter(None, (each.log for each in self._watched.values())):
-            with suppress(OSError):
-                size = os.lstat(path).st_size
-                self._has_log_timer = True
-                if size > LOG_LIMIT:
-                    flags = os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW | os.O_NONBLOCK
-                    os.close(os.open(path, flags))
-        if self._has_log_timer:
-            self._loop.after(_LOG_INTERVAL, self._limit_logs)
+    def _poll(self) -> None:
+        self._has_timer = False
+        for instance, watched in self._watched.items():
+            if watched.log and _limit_log(watched.log):
+                self._has_timer = True
+            if watched.worker is not None:
+                self._has_timer = True
+                if watched.pidfds and (what := watched.worker.check()):
+                    self._notify(Noticed(instance=instance, what=what))
+        if self._has_timer:
+            self._loop.after(_POLL_INTERVAL, self._poll)
 
     def _open(self, instance: str, watched: "_Watched", pid: int) -> None:
         try:
@@ -162,8 +169,22 @@ class _Watched:
         self.gone: set[int] = set()
         self.ip: bytes | None = None
         self.log = ""
+        self.worker: StallDetector | None = None
         self.nic = ""
         """The interface of a link-local address, if it is known."""
+
+
+def _limit_log(path: str) -> bool:
+    """Truncate a log that has grown too large; return whether it exists."""
+    try:
+        size = os.lstat(path).st_size
+    except OSError:
+        return False
+    if size > LOG_LIMIT:
+        with suppress(OSError):
+            flags = os.O_WRONLY | os.O_TRUNC | os.O_NOFOLLOW | os.O_NONBLOCK
+            os.close(os.open(path, flags))
+    return True
 
 
 def killed_file(directory: Path, instance: str) -> Path:

@@ -320,6 +320,26 @@ def test_reported_log_is_limited_without_any_monitor(
     assert other.stat().st_size > LOG_LIMIT
 
 
+def test_stall_of_a_reported_worker_is_noticed(
+    runner: RunnerProcess, daemon: Daemon
+) -> None:
+    path = runner.directory / "w.sock"
+    text = f'{WATCHED}echo "$!:{path}" > "$CLUSTERD_WATCH.worker"'
+    with socket.socket(socket.AF_UNIX) as never_accepting:
+        never_accepting.bind(str(path))
+        never_accepting.listen()
+        agent = runner.agent("A", text)
+        pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
+
+        noticed = daemon.expect(Noticed)
+    daemon.send(Unwatch(instance="vip"))
+    daemon.pending_messages()
+    os.kill(pid, signal.SIGKILL)
+
+    assert noticed.what == f"process {pid} does not accept a connection"
+    assert list((runner.directory / "runner.d" / "watch").iterdir()) == []
+
+
 def test_unwatched_process_exit_is_not_reported(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:

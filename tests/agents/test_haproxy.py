@@ -1,5 +1,6 @@
 """The HAProxy agent, with a real HAProxy on loopback."""
 
+import errno
 import json
 import os
 import pwd
@@ -212,17 +213,44 @@ def test_reload_that_cannot_bind_keeps_the_old_worker(
     assert balancer.run("monitor", interval=30, level=10).code == 190
 
 
-def test_frozen_worker_is_degraded_then_failed(balancer: Resource) -> None:
-    balancer.run("start")
+def worker_of(balancer: Resource) -> int:
+    """Return the pid of the only worker."""
     pid = balancer.pid()
-    children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
-    os.kill(int(children[0]), signal.SIGSTOP)
+    return int(Path(f"/proc/{pid}/task/{pid}/children").read_text())
 
-    codes = [balancer.run("monitor", interval=10, timeout=2).code for _ in range(2)]
-    os.kill(int(children[0]), signal.SIGCONT)
-    codes.append(balancer.run("monitor", interval=10).code)
 
-    assert codes == [190, 1, 0]
+@pytest.mark.parametrize(
+    ("parameters", "expected"), [({}, [1, 1, 0]), ({"failures": "2"}, [190, 1, 0])]
+)
+def test_frozen_worker_fails_at_once_unless_failures_is_set(
+    balancer: Resource, parameters: dict[str, str], expected: list[int]
+) -> None:
+    balancer = balancer.having(**parameters)
+    balancer.run("start")
+    worker = worker_of(balancer)
+    os.kill(worker, signal.SIGSTOP)
+
+    outcomes = [balancer.run("monitor", interval=10, timeout=4) for _ in range(2)]
+    os.kill(worker, signal.SIGCONT)
+    outcomes.append(balancer.run("monitor", interval=10))
+
+    assert [each.code for each in outcomes] == expected
+    assert f"HAProxy hangs: process {worker} is suspended" in outcomes[0].reason
+
+
+def test_frozen_proxy_with_a_full_accept_queue_is_hung(balancer: Resource) -> None:
+    balancer.run("start")
+    os.killpg(balancer.pid(), signal.SIGSTOP)
+    for _ in range(5000):
+        with socket.socket(socket.AF_UNIX) as client:
+            client.settimeout(0)
+            if error := client.connect_ex(str(balancer.directory / "lb.admin.sock")):
+                break
+
+    outcome = balancer.run("monitor", interval=10, timeout=4)
+
+    assert error == errno.EAGAIN
+    assert (outcome.code, outcome.reason[:13]) == (1, "HAProxy hangs")
 
 
 def test_stop_with_a_frozen_worker_finishes_before_the_timeout(
@@ -300,6 +328,9 @@ def test_main_process_is_reported_to_the_runner(balancer: Resource) -> None:
     watching.run("monitor")
 
     assert after_start == balancer.pid()
+    assert watch.with_suffix(".worker").read_text() == (
+        f"{worker_of(balancer)}:{balancer.directory}/lb.admin.sock\n"
+    )
     assert int(watch.read_text()) == balancer.pid()
 
 

@@ -1,11 +1,14 @@
-"""Faults beside a healthy HAProxy: unreachable members, and a program on its port."""
+"""Faults of the proxy that has the address: itself, its members, and its port."""
 
 import signal
 
 import pytest
 
+from scripts.lab.demo.faults import HAPROXY
+from scripts.lab.testbed import wall_now
 from scripts.lab.topology import VIP
 from tests.lab.balanced_cluster import TIMEOUT, balanced_cluster
+from tests.lab.proxy_faults import kill_proxy, suspend_proxy, suspend_worker
 
 pytestmark = pytest.mark.lab
 
@@ -43,6 +46,31 @@ def response_code(balanced):
     options = ["-s", "--noproxy", "*", "-m5", "-o/dev/null", "-w%{http_code}"]
     request = ["curl", *options, f"http://{VIP}/health"]
     return balanced.client.run(request, check=False).stdout
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [kill_proxy, suspend_proxy, pytest.param(suspend_worker, marks=pytest.mark.long)],
+)
+def test_address_leaves_a_failed_proxy_and_does_not_return(balanced, fault):
+    cluster, first, since = balanced.cluster, balanced.holder(), wall_now()
+    sick = set(first.pids(HAPROXY))
+
+    def is_replaced():
+        running = set(first.pids(HAPROXY))
+        return running and running.isdisjoint(sick)
+
+    fault(first)
+    cluster.wait("a new proxy", is_replaced, TIMEOUT)
+    balanced.await_convergence()
+    failures = [each for each in cluster.history(since) if each["kind"] == "failed"]
+    cluster.ctl(first, "cleanup", "web-proxy", "--wait", timeout=TIMEOUT)
+    cluster.wait("a clean status", lambda: not problems(balanced), TIMEOUT)
+
+    assert balanced.holder() is not first
+    assert response_code(balanced) == "200"
+    assert len(failures) == 1
+    assert ("HAProxy hangs" in str(failures)) == (fault is not kill_proxy)
 
 
 def test_address_leaves_a_node_that_reaches_no_member(balanced):

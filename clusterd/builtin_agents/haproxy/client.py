@@ -9,6 +9,7 @@ from clusterd.ocf.safe_files import open_file
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import TypedDict
 
     class Line(TypedDict):
@@ -30,6 +31,8 @@ _HINTS = {
     "address already in use": "check whether haproxy.service is also running",
 }
 _CHUNK = 65536
+_WAITS = 6
+"""The parts into which the timeout of a query is divided, for `on_wait`."""
 _REOPEN_SECONDS = 2.0
 _DOWN_SECONDS = 10.0
 """Time that a backend may be down, as while its servers restart, without a warning."""
@@ -46,9 +49,9 @@ class HAProxyClient:
         self._master = master
         self._timeout = patience
 
-    def worker_pid(self) -> str:
-        """Return the pid of the current worker."""
-        response = self._command(self._admin, "show info")
+    def worker_pid(self, on_wait: "Callable[[], None] | None" = None) -> str:
+        """Return the pid of the current worker; see `query_socket` for `on_wait`."""
+        response = self._command(self._admin, "show info", on_wait)
         fields = dict(line.partition(": ")[::2] for line in response.splitlines())
         if not fields.get("Pid"):
             raise Failed("invalid response from the HAProxy admin socket")
@@ -112,9 +115,11 @@ class HAProxyClient:
             time.sleep(0.01)
         raise Failed(f"reload was not confirmed: {problem}")
 
-    def _command(self, path: str, question: str) -> str:
+    def _command(
+        self, path: str, question: str, on_wait: "Callable[[], None] | None" = None
+    ) -> str:
         try:
-            return query_socket(path, f"{question}\n", self._timeout)
+            return query_socket(path, f"{question}\n", self._timeout, on_wait)
         except OSError as error:
             name = os.path.basename(path)  # noqa: PTH119  # pathlib costs 9 ms.
             raise OSError(f"{name} does not respond: {describe_error(error)}") from None
@@ -228,28 +233,59 @@ def _read_from(path: str, mark: int) -> str:
         return ""
 
 
-def query_socket(path: str, question: str, seconds: float) -> str:
+def query_socket(
+    path: str,
+    question: str,
+    seconds: float,
+    on_wait: "Callable[[], None] | None" = None,
+) -> str:
     """Send a command to a unix socket and read the response until it closes.
+
+    `on_wait` is called after each sixth of `seconds` in which nothing arrives. With it,
+    a full accept queue is waited for too.
 
     Raises OSError (TimeoutError after `seconds` in total).
     """
     until = time.monotonic() + seconds
+    late = f"no complete response within {seconds:g} s"
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+
+    def next_wait() -> float:
+        # Never zero: if this process was delayed, the response may have arrived.
+        return max(0.001, min(seconds / _WAITS, until - time.monotonic()))
+
+    def after_wait() -> None:
+        if on_wait is not None:
+            on_wait()
+        if time.monotonic() >= until:
+            raise TimeoutError(late)
+
     try:
         connection.settimeout(seconds)
-        connection.connect(path)
+        while True:
+            try:
+                connection.connect(path)
+                break
+            except BlockingIOError:
+                if on_wait is None:
+                    raise
+            time.sleep(next_wait())
+            after_wait()
         connection.sendall(question.encode())
         # Otherwise HAProxy's master waits for another command.
         connection.shutdown(_socket.SHUT_WR)
         response = b""
         while True:
-            left = until - time.monotonic()
-            if left <= 0:
-                raise TimeoutError(f"no complete response within {seconds:g} s")
-            connection.settimeout(left)
-            more = connection.recv(_CHUNK)
+            connection.settimeout(next_wait())
+            try:
+                more = connection.recv(_CHUNK)
+            except TimeoutError:
+                after_wait()
+                continue
             if not more:
                 return response.decode(errors="replace")
+            if response and time.monotonic() >= until:
+                raise TimeoutError(late)
             response += more
     finally:
         connection.close()

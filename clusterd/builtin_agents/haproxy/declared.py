@@ -48,10 +48,10 @@ from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed, NotInstalled
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.launch import owner
-from clusterd.ocf.process import Process, read_text, remove
+from clusterd.ocf.process import Process, read_text, relatives, remove
 from clusterd.ocf.safe_files import replace_file
 from clusterd.ocf.service import Service
-from clusterd.ocf.termination import send_signal, wait_for_exit
+from clusterd.ocf.termination import resume, send_signal, wait_for_exit
 from clusterd.wire.codec import Codec
 
 SPEC_WAIT = 5.0
@@ -327,6 +327,7 @@ def stop_proxy(call: Call, drain_timeout: float) -> None:
         with suppress(OSError):  # Nothing may prevent the stop.
             process = service.process()
             if process is not None and (last := store.load(store.last_name())):
+                resume(relatives(call, process))  # Suspended, it would never drain.
                 _drain(process, last.spec, until)
         service.stop(polite=(("TERM", 2.0),), kill_after=2.0)
         remove(call.file("relay.sock"))

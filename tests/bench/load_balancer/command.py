@@ -14,7 +14,7 @@ def main(arguments: list[str]) -> None:
     for name, times, about in (
         ("planned-work", 20, "Failed requests and the longest delay in planned work."),
         ("throughput", 10, "Requests per second against a hand-written HAProxy."),
-        ("crash", 10, "Outage when HAProxy is killed, declared and hand-written."),
+        ("crash", 5, "Outage when HAProxy is killed or hangs, beside a power cut."),
         ("change", 20, "Time until all nodes serve a configuration change."),
         ("scale", 5, "100 listeners with 1,000 members."),
     ):

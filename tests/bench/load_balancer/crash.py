@@ -1,7 +1,8 @@
-"""Measure the client's outage when HAProxy is killed on the node with the address."""
+"""Compare the outage after a fault of the holder's HAProxy with that of a power cut."""
 
 import shutil
 from collections.abc import Iterator
+from dataclasses import replace
 from statistics import median
 
 from scripts.lab.cluster import ROOT, Cluster
@@ -11,6 +12,19 @@ from scripts.lab.host import LabError
 from scripts.lab.progress import Screen
 from scripts.lab.testbed import BALANCER, CONTROL_PLANE, bootstrapped_cluster, observed
 from scripts.lab.topology import VIP
+from tests.lab.proxy_faults import suspend_proxy, suspend_worker
+
+_KILLED, _POWER_CUT = BY_NAME["haproxy-killed"], "power cut"
+FAULTS = {
+    _POWER_CUT: BY_NAME["power-cut-vip"],
+    "HAProxy killed": _KILLED,
+    "HAProxy suspended": replace(
+        _KILLED, title="HAProxy suspended", inject=lambda _, node: suspend_proxy(node)
+    ),
+    "worker suspended": replace(
+        _KILLED, title="worker suspended", inject=lambda _, node: suspend_worker(node)
+    ),
+}
 
 HAND_WRITTEN = f"""\
 resources:
@@ -35,22 +49,28 @@ constraints:
 
 
 def measure(times: int) -> Iterator[str]:
-    """Yield the outage with a declared load balancer and a hand-written one."""
-    yield f"HAProxy killed: outage in seconds, median of {times}"
+    """Yield the outages with a declared load balancer and a hand-written one."""
+    yield f"Outage in seconds, median of {times} [min..max], and ratio to a power cut"
     screen = Screen((), on_stderr=True)
     for name, text in (
         ("declared", CONTROL_PLANE.read_text()),
         ("hand-written", HAND_WRITTEN),
     ):
-        with bootstrapped_cluster(screen, keep=False, timing="fast") as cluster:
+        outages: dict[str, list[float]] = {title: [] for title in FAULTS}
+        with bootstrapped_cluster(screen, keep=False, timing="default") as cluster:
             _configure(cluster, text)
             with observed(cluster, screen) as testbed:
-                fault = BY_NAME["haproxy-killed"]
-                trials = [run_trial(testbed, fault) for _ in range(times)]
-        if errors := [each.error for each in trials if each.error]:
-            raise LabError(errors[0])
-        all_ = [each.outage_s for each in trials]
-        yield f"  {name:13} {median(all_):5.3f} [{min(all_):.3f}..{max(all_):.3f}]"
+                for title in [*FAULTS] * times:
+                    trial = run_trial(testbed, FAULTS[title])
+                    if trial.error:
+                        raise LabError(trial.error)
+                    outages[title].append(trial.outage_s)
+        for title, all_ in outages.items():
+            ratio = median(all_) / median(outages[_POWER_CUT])
+            yield (
+                f"  {name:13} {title:18} {median(all_):6.3f}"
+                f" [{min(all_):.3f}..{max(all_):.3f}] {ratio:5.2f}"
+            )
 
 
 def _configure(cluster: Cluster, text: str) -> None:

@@ -2,13 +2,16 @@
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.lab.howto.debian_cluster import debian_cluster, form_cluster
-from tests.lab.howto.page import follow, section, shell
+from tests.lab.howto.page import TIMEOUT, follow, section, shell
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.usefixtures("systemd")]
 
+REQUEST = "curl -sm 2 --noproxy '*' http://127.0.0.1/"
 
-def test_nginx_survives_a_crash_a_move_and_a_power_cut(tmp_path):
+
+def test_nginx_survives_a_crash_a_hang_a_move_and_a_power_cut(tmp_path):
     with debian_cluster(tmp_path, ["nginx"]) as cluster:
         form_cluster(cluster)
 
@@ -22,7 +25,31 @@ def test_nginx_survives_a_crash_a_move_and_a_power_cut(tmp_path):
             cluster.end_measurement(what)
             check_runs_once()
 
+        def recovered():
+            cluster.end_measurement("nginx suspended")
+            check_runs_once()
+            n1 = cluster.hosts["n1"]
+            assert "T" not in shell(n1, "ps -C nginx -o state=")
+            assert "suspended by a signal" in shell(n1, "clusterctl history")
+
+        def check_lost_quorum_ends_it():
+            host = cluster.holder()
+            assert "release class stop" not in shell(host, "clusterctl status -o wide")
+            shell(host, REQUEST)
+            host.cut_off()
+            wait_until(
+                "another holder",
+                lambda: cluster.holders.now not in ((), (host.name,)),
+                timeout=TIMEOUT,
+            )
+            shell(host, f"! {REQUEST}")
+            host.reconnect()
+            shell(cluster.holder(), f"clusterctl wait {host.name} --for online")
+            shell(cluster.holder(), "clusterctl wait")
+            measured("cut off")
+
         def cut_power():
+            check_lost_quorum_ends_it()
             host = cluster.holder()
             cluster.power_off(host)
             cluster.end_measurement("power cut")
@@ -34,6 +61,7 @@ def test_nginx_survives_a_crash_a_move_and_a_power_cut(tmp_path):
         hooks = {
             "serves": cluster.begin_measurement,
             "restarted": lambda: measured("nginx killed"),
+            "recovered": recovered,
             "moved": lambda: measured("move"),
             "power-cut": cut_power,
         }

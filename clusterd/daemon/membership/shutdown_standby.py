@@ -17,6 +17,7 @@ from clusterd.model.drain import (
     STOPPING_MARKER,
     restart_message,
 )
+from clusterd.model.membership import MemberState
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import ClearHold
 
@@ -49,8 +50,11 @@ async def end_shutdown_standby(engine: KeeperEngine, run_directory: Path) -> Non
 
 
 def _finished_holds(engine: KeeperEngine, run_directory: Path) -> Iterator[Hold]:
-    node = engine.identity.name
-    for each in engine.state().status.holds:
+    node, state = engine.identity.name, engine.state()
+    own = state.member(node)
+    if own is None or own.state is not MemberState.ONLINE:
+        return  # Without its standby, the node's absence would count as a failure.
+    for each in state.status.holds:
         if each.node == node and each.until_reboot:
             is_over = each.message == SERVICE_STOP or (
                 each.message == SHUTDOWN and (run_directory / MARKER).exists()

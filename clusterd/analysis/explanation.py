@@ -11,6 +11,7 @@ from clusterd.model.backoff import next_attempt
 from clusterd.model.clone_timeouts import deferred_restarts
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import InstanceName, history_name
+from clusterd.model.result import FailCount
 from clusterd.policy.events import NodeEvent
 from clusterd.policy.explain.findings import Check, Explanation, InstanceFinding, WhyNot
 from clusterd.policy.explain.report import explain, resources_named, why_not
@@ -63,7 +64,7 @@ class PlacementReport:
     changed: HistoryEntry | None
     """The resource's latest history entry."""
     recovery: tuple[str, ...] = ()
-    """Waiting retries and restarts, and refused reloads, one sentence each."""
+    """Waiting retries, failed promotions and refused reloads, one sentence each."""
 
 
 def explain_resource(
@@ -124,11 +125,24 @@ def _recovery(scenario: Scenario, names: set[str]) -> Iterator[str]:
             yield f"{place}: {when}"
         elif count.pause and count.restarts:
             yield f"{place}: restarts are delayed by {count.pause:g} s"
+        if count.failed_promotions:
+            yield f"{place}: {_failed_promotion(scenario, count)}"
     for history in state.status.history.values():
         name, refused = history_name(history.instance), history.refused_reload
         if refused is not None and name in names:
             cause = refused.reason or f"exit {refused.code.value}"
             yield f"{name} on {history.node}: its last reload failed: {cause}"
+
+
+def _failed_promotion(scenario: LiveScenario, count: FailCount) -> str:
+    """Describe a failed promotion, with its cause if the history still has that."""
+    task = count.node, history_name(count.instance), "failed", "promote"
+    causes = (
+        f" ({e.cause})"
+        for e in reversed(scenario.history)
+        if (e.node, history_name(InstanceName(e.resource)), e.kind, e.operation) == task
+    )
+    return f"its promotion failed{next(causes, '')}, so other instances are preferred"
 
 
 def explanation_document(report: PlacementReport) -> ExplanationDocument:

@@ -202,6 +202,8 @@ class Checks:
         best = leaf.table.scores.get(chosen, 0)
         if best > own:
             text = f"{chosen.name} scores higher ({best:+d} vs {own:+d})"
+            if request := self.describer.request(leaf, self.node, chosen):
+                return _fails(subject, request.text, request.rule, request.source)
             return _fails(subject, text, "PLC-33")
         stays = "already runs it" if chosen in leaf.active else "has fewer resources"
         text = f"{chosen.name} has the same score ({best:+d}) and {stays}"

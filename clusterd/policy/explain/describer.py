@@ -30,6 +30,9 @@ class Describer(Protocol):
     def stop_hold(self, leaf: Resource) -> Reason | None:
         """Return the hold that keeps a resource stopped, or None."""
 
+    def request(self, leaf: Resource, node: Node, chosen: Node) -> Reason | None:
+        """Return the operator's request that prefers `chosen` to `node`, or None."""
+
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return why a resource is unmanaged."""
 
@@ -74,6 +77,11 @@ class CibDescriber:
     def stop_hold(self, leaf: Resource) -> Reason | None:
         """Return None: a CIB has no holds."""
         del leaf
+        return None
+
+    def request(self, leaf: Resource, node: Node, chosen: Node) -> Reason | None:
+        """Return None: a CIB has no moves or pins."""
+        del leaf, node, chosen
         return None
 
     def why_unmanaged(self, leaf: Resource) -> Reason:

@@ -16,6 +16,7 @@ from clusterd.policy.live.action_reasons import RESTARTS, ActionReasons
 from clusterd.policy.live.context import DecisionContext, base_name
 from clusterd.policy.live.failure_reasons import ban_text
 from clusterd.policy.live.holds import hold_locations
+from clusterd.policy.live.placement_reasons import REQUESTED
 from clusterd.policy.live.placements import place_instances
 from clusterd.policy.live.summary import fencing_reason
 from clusterd.policy.world.action import Action
@@ -68,6 +69,13 @@ class LiveDescriber:
     def stop_hold(self, leaf: Resource) -> Reason | None:
         """Return the hold that keeps the resource stopped, with its author, or None."""
         return self._causes.placement.stop_hold(leaf)
+
+    def request(self, leaf: Resource, node: Node, chosen: Node) -> Reason | None:
+        """Return the move or pin that sends the resource to `chosen`, or None."""
+        found = self._causes.placement.request(leaf, node, chosen)
+        if found is None or not found.text.startswith(REQUESTED):
+            return found
+        return replace(found, text=f"a move to {chosen.name} was {found.text}")
 
     def why_unmanaged(self, leaf: Resource) -> Reason:
         """Return the hold with its author, or the failure that blocks it."""

@@ -28,6 +28,8 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.score_label import Label
 
+REQUESTED = "requested"
+"""Begins the reason of an operator's move."""
 _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56")
 """The rules by which a failure bans nodes."""
 _CHECK_AGENTS = ("ocf:clusterd:Check", "ocf:clusterd:Ping")
@@ -156,7 +158,7 @@ class PlacementReasons:
     def why_move(self, resource: Resource, current: Node, new: Node) -> Reason:
         """Return why a primitive moves from one node to another (PLC-33)."""
         if self.unavailable(current) is None and (
-            reason := self._request(resource, current, new)
+            reason := self.request(resource, current, new)
             or self._forced_move(resource, current)
         ):
             return reason
@@ -178,7 +180,7 @@ class PlacementReasons:
             text += f" (score {score_text(there)} vs {score_text(here)})"
         return Reason(text=text, rule="PLC-33")
 
-    def _request(self, resource: Resource, current: Node, new: Node) -> Reason | None:
+    def request(self, resource: Resource, current: Node, new: Node) -> Reason | None:
         """Return the operator's move, pin or ban that makes a primitive move."""
         state, names = self.context.state, (resource.top.id, base_name(resource))
         top = state.configuration.top_of(base_name(resource))
@@ -190,7 +192,7 @@ class PlacementReasons:
                 move.node == new.name if move.node else move.source == current.name
             )
             if is_meant and move.resource in moved and not move.is_promotion:
-                return _requested("requested", move, "PLC-33")
+                return _requested(REQUESTED, move, "PLC-33")
         for hold in active_holds(state):
             if hold.resource not in names or hold.is_promotion:
                 continue

@@ -108,7 +108,7 @@ def test_failing_or_hanging_report_is_a_note_and_no_failure(nodes):
     voter, remote = nodes
     set_report(voter, "echo ocf-exit-reason:no socket >&2; exit 1")
     set_report(remote, "exec sleep 600")
-    expected = ["the agent's report failed: no socket", "the agent's report timed out"]
+    expected = ["no socket", "the agent's report timed out"]
 
     voter.wait("notes", lambda: [e["note"] for e in rows(voter).values()] == expected)
 

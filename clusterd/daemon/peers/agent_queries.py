@@ -91,7 +91,9 @@ class AgentReporter:
         if exited.timed_out:
             return AgentReport(resource=name, note=_LATE)
         if exited.status != 0:
-            note = f"the agent's report failed: {_reason(call, exited)}"
+            # The agent's own reason often describes a normal state, such as a start.
+            note = exit_reason(_masked(call, exited.stderr))
+            note = note or f"the agent's report failed: {_reason(call, exited)}"
             return AgentReport(resource=name, note=short_note(note))
         if len(exited.stdout) > _OUTPUT_MAX:
             return AgentReport(resource=name, note="the agent's report is too long")

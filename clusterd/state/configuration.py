@@ -257,7 +257,9 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
     if refused := _refuse_placement(state, move.resource, move.node):
         return state, refused
     kept = tuple(m for m in state.status.moves if m.resource != move.resource)
-    text = f"move {move.resource} {move.source or ''} → {move.node or 'elsewhere'}"
+    text = f"move {move.resource} {move.source} → {move.node or 'elsewhere'}"
+    if move.source is None:
+        text = f"promote {move.resource} on {move.node or 'any node'}"
     if move.accepts_outdated:
         text += ", accepting the loss of changes"
     event = entry(

@@ -1,6 +1,7 @@
 """Abbreviate long lists of node names in messages and tables."""
 
-from collections.abc import Iterable
+import re
+from collections.abc import Collection, Iterable
 
 LISTED_IN_FULL = 9
 """The longest list that is not abbreviated; it has room for any set of voters."""
@@ -14,3 +15,11 @@ def abbreviate(names: Iterable[str]) -> str:
         return ", ".join(listed)
     rest = len(listed) - _LISTED_OF_MANY
     return f"{', '.join(listed[:_LISTED_OF_MANY])} and {rest} more"
+
+
+def with_node(hint: str, nodes: Collection[str]) -> str:
+    """Replace the placeholder `NODE` in a hint, if it can mean only one node."""
+    if len(nodes) != 1:
+        return hint
+    (node,) = nodes
+    return re.sub(r"(?<= )NODE(?![\w=:-])", lambda _: node, hint)

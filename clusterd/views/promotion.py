@@ -19,7 +19,7 @@ from clusterd.state.bans import (
     promotion_constraints,
 )
 from clusterd.state.documents import ProblemDocument, WaitDocument
-from clusterd.state.name_lists import abbreviate
+from clusterd.state.name_lists import abbreviate, with_node
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import wants_promotion
@@ -128,7 +128,7 @@ def _restored_hint(
     clone: Clone, copies: CommitCopies, running: Collection[NodeName]
 ) -> str:
     """Say how to get a primary after the last one's data was restored."""
-    move = f"clusterctl move {clone.name} NODE --override outdated"
+    move = with_node(f"clusterctl move {clone.name} NODE --override outdated", running)
     hint = f"choose the data to continue with, and lose the rest: {move}"
     usable = set(copies.followers).difference(copies.outdated)
     if away := sorted(usable.difference(running)):
@@ -153,6 +153,7 @@ def data_waits(state: Replicated) -> Iterator[WaitDocument]:
                 f" `clusterctl move {clone.name} NODE --override outdated`, for the"
                 f" promotion of {clone.name}"
             )
+            text = with_node(text, refusals)
             yield {"kind": "confirmation", "node": last.node, "text": text}
 
 

@@ -437,7 +437,9 @@ def _note(
     move = next((m for m in state.status.moves if m.resource == resource.name), None)
     if move is not None:
         whom = f" by {move.author}" if move.author else ""
-        return f"moving {move.source or '?'} → {move.node or 'another node'}{whom}"
+        if move.source is None:  # No instance was promoted.
+            return f"promoting on {move.node or 'any node'}{whom}"
+        return f"moving {move.source} → {move.node or 'another node'}{whom}"
     if stopped:
         return stopped
     if document["state"] == "unmanaged":

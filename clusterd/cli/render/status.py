@@ -266,7 +266,8 @@ def _holds(document: StatusDocument, layout: StatusLayout) -> list[_Note]:
             phrase = HOLD_PHRASES.get(kind, kind)
             what = f"{resource} {phrase} {len(group)} remote members"
         names = abbreviate(each["node"] or "" for each in group)
-        notes.append(_Note(Span("•"), f"{what}: {names}", "clusterctl status NODE"))
+        hint = f"clusterctl status {group[0]['node']}"
+        notes.append(_Note(Span("•"), f"{what}: {names}", hint))
     return notes
 
 

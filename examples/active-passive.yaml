@@ -19,6 +19,12 @@ resources:
     agent: clusterd:VIP
     params: {ip: "2001:db8::10", prefix: 64, nic: eth0}
 
+  # One mail when a fault begins, and one when it is over; none for planned work.
+  # After an upgrade from 0.5.0, `incidents` needs `cluster upgrade finalize`.
+  mail:
+    agent: clusterd:Alert
+    params: {events: incidents, mail_to: ops@example.org}
+
   scheduler:
     agent: clusterd:ApiService
     params:

@@ -95,7 +95,7 @@ class Cluster:
 
     def incidents(self) -> list[IncidentDocument]:
         """Return the history grouped into incidents: a cause and its consequences."""
-        return incidents(self.history())
+        return incidents(self.history(), self.status())
 
     def events(self, *, since_index: int | None = None) -> Iterator[HistoryDocument]:
         """Yield events as they occur, indefinitely.

@@ -27,6 +27,7 @@ from clusterd.daemon.membership.lifecycle import Lifecycle
 from clusterd.daemon.membership.startup import UnusableDataError
 from clusterd.daemon.monitoring.alerts import send_problem_alerts
 from clusterd.daemon.monitoring.http_server import HttpServer
+from clusterd.daemon.monitoring.quorum import record_quorum_losses
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload.daemon import Reloader, ReloadRecord
 from clusterd.daemon.systemd import notify
@@ -189,11 +190,15 @@ async def _serve(
             backend, lambda: lifecycle.any_engine, paths.alerts, journal.log
         )
     )
+    quorum = asyncio.create_task(
+        record_quorum_losses(backend, lambda: lifecycle.any_engine)
+    )
     status = 0
     try:
         status = await ended
     finally:
         alerts.cancel()
+        quorum.cancel()
         if status == _DISK_FULL:
             reloader.cancel()
         elif not reloader.is_ready:

@@ -17,6 +17,7 @@ from clusterd.model.drain import (
     STOPPING_MARKER,
     restart_message,
 )
+from clusterd.state.absences import RETURN_LIMIT
 from clusterd.state.builds import BuildsDocument
 from clusterd.state.documents import StatusDocument
 from clusterd.views.drain import (
@@ -28,7 +29,6 @@ from clusterd.views.drain import (
     return_wait,
     stopped_peer_warning,
 )
-from clusterd.views.planned_work import RETURN_LIMIT
 
 DRAIN_TIMEOUT = 300.0
 _POLL_INTERVAL = 0.25

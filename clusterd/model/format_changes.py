@@ -199,3 +199,9 @@ sends nothing for that value."""
 PERIODIC_READINESS_FORMAT = 6
 """Each full member keeps testing whether it could start the resources, and reports the
 failures as findings. Before, it does not: an old daemon would list them as problems."""
+INCIDENT_HISTORY_FORMAT = 6
+"""The history records each loss of quorum, until when the absence of a lost node is
+planned, and the subject and severity of a finding. Before, it has none of these."""
+SUBNET_CHECK_FORMAT = 6
+"""The nodes are asked whether a new address is in one of their subnets. Before, they
+are not: an old daemon would refuse the whole query."""

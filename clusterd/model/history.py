@@ -27,7 +27,11 @@ class HistoryEntry:
     operation: str = ""
     """The agent action of a result or rejection, or a decision's verb (format 3)."""
     subjects: tuple[str, ...] = ()
-    """Those of a `Decision` (format 3); other entries have `node` and `resource`."""
+    """Those of a `Decision` (format 3), or the subject of a finding (format 6)."""
+    severity: str = ""
+    """That of the problem which an `observed` entry begins, if any (format 6)."""
+    planned_until_wall: float = 0.0
+    """Until when the absence in a `node-lost` entry is planned work (format 6)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

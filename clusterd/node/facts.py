@@ -63,7 +63,8 @@ class Facts:
     untested_for: float = float("inf")
     uptime: float = float("inf")
     exiting: frozenset[NodeName] = frozenset()
-    """With `untested_for` and `uptime`, as in `LocalView`."""
+    is_unadmitted: bool = False
+    """With `untested_for`, `uptime` and `exiting`, as in `LocalView`."""
 
 
 def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> LocalView:
@@ -97,4 +98,5 @@ def local_view(facts: Facts, state: Replicated, settings: NodeSettings) -> Local
         untested_for=facts.untested_for,
         uptime=facts.uptime,
         exiting=facts.exiting,
+        is_unadmitted=facts.is_unadmitted,
     )

@@ -343,6 +343,7 @@ class NodeMachine:
             untested_for=self._pair.untested_for(now),
             uptime=now - self._started_at,
             exiting=frozenset(exiting),
+            is_unadmitted=not (self.settings.is_witness or self._host.is_admitted),
         )
 
     def pair_mode(self, now: float) -> Mode:
@@ -368,6 +369,10 @@ class NodeMachine:
     def is_in_charge(self) -> bool:
         """Whether this node leads, and has begun to coordinate in this term."""
         return self._coordinator.is_in_charge
+
+    def hears_leader(self, now: float) -> bool:
+        """Tell whether this node hears a leader; that costs much less than `facts`."""
+        return self._live_leader(now) is not None
 
     def _live_leader(self, now: float) -> NodeName | None:
         """Return the leader, unless it was silent for the longest election timeout.
@@ -991,7 +996,7 @@ class NodeMachine:
     ) -> list[Effect]:
         """Handle an operator request that does not go through the log."""
         if isinstance(event, RecoveryRequested):
-            has_leader = self._live_leader(self._now) is not None
+            has_leader = self.hears_leader(self._now)
             return self._route(
                 recover(event, self._driver, self._context(), has_leader=has_leader)
             )

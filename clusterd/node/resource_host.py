@@ -274,6 +274,14 @@ class ResourceHost:
             is_admitted=self._is_runner_admitted(self._state()),
         )
 
+    @property
+    def is_admitted(self) -> bool:
+        """Whether the log shows this node as online, with its current runner."""
+        state = self._state()
+        own = state.member(self._name)
+        is_online = own is not None and own.state is MemberState.ONLINE
+        return is_online and self._is_runner_admitted(state)
+
     def _is_runner_admitted(self, state: Replicated) -> bool:
         own = state.member(self._name)
         return own is not None and own.boot == self._renewals.boot

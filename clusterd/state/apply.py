@@ -151,6 +151,8 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return membership.clear(state, command)
         case commands.Release():
             return membership.release(state, command)
+        case commands.ReportQuorumLoss():
+            return membership.report_quorum_loss(state, command)
         case commands.ReportThaw():
             return membership.report_thaw(state, command)
         case commands.ReportReplication():

@@ -515,6 +515,15 @@ class ReportThaw:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class ReportQuorumLoss:
+    """Record that `node` had no quorum for `seconds`, until `wall` (format 6)."""
+
+    node: NodeName
+    seconds: float
+    wall: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ReportRepair:
     """Record that `node` has put back an address or a route (format 5)."""
 
@@ -782,6 +791,7 @@ Command: TypeAlias = (
     | SetSecret
     | ExpireUsers
     | ReportThaw
+    | ReportQuorumLoss
     | ReportRepair
     | ReportReplication
     | ReportResetAbility

@@ -128,6 +128,7 @@ COMMANDS: Mapping[type, CommandProperties] = {
     c.Release: _Row(Replan.CONDITIONAL, Scope.NAMED, _node, _ANY),
     c.ChangeSessions: _Row(Replan.ALWAYS, Scope.NAMED, _none, _ANY),
     c.ReportThaw: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
+    c.ReportQuorumLoss: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.ReportRepair: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.ReportResetAbility: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),
     c.ReportStops: _Row(Replan.NEVER, Scope.NAMED, _none, _ANY),

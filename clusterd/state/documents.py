@@ -457,6 +457,10 @@ class HistoryDocument(TypedDict):
     `operation` is the agent action of a result, or the verb of a `decided` entry. The
     `subjects` of that entry are the instance or node, then its current and next node.
     Daemons before 0.3.0 send neither key.
+
+    `service` names the service that the entry's resource belongs to, and `title` the
+    resource as `text` calls it, if that differs. `severity` is that of a finding, and
+    `planned_until_wall` the time by which a node that shut down as planned is expected.
     """
 
     index: int
@@ -471,6 +475,10 @@ class HistoryDocument(TypedDict):
     duration: float
     operation: NotRequired[str]
     subjects: NotRequired[list[str]]
+    service: NotRequired[str]
+    title: NotRequired[str]
+    severity: NotRequired[str]
+    planned_until_wall: NotRequired[float]
 
 
 class IncidentDocument(TypedDict):
@@ -479,6 +487,9 @@ class IncidentDocument(TypedDict):
     `id` is the log index of the first entry, which is the same on every node. `seconds`
     runs from the first entry to the last. `what` and `why` describe the initial event,
     or the operation that is being retried. `entries` are in order of time.
+
+    `severity` is `error` or `warning` for a fault, and empty for planned work.
+    `subjects` has what a fault is about: `node NAME`, `quorum` or a service.
     """
 
     id: int
@@ -490,6 +501,8 @@ class IncidentDocument(TypedDict):
     failures: int
     transitions: list[str]
     entries: list[HistoryDocument]
+    severity: str
+    subjects: list[str]
 
 
 class AttributeDocument(TypedDict):

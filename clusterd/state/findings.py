@@ -8,10 +8,13 @@ node replaces them, after another observation; a cleanup does not.
 import json
 import re
 from collections.abc import Iterable, Iterator
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
-from clusterd.model.format_changes import FINDING_HISTORY_FORMAT
+from clusterd.model.format_changes import (
+    FINDING_HISTORY_FORMAT,
+    INCIDENT_HISTORY_FORMAT,
+)
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName
 from clusterd.state.history import entry
@@ -19,6 +22,8 @@ from clusterd.state.remotes.authorization import TEXT_MAX
 from clusterd.state.replicated import Replicated
 
 PREFIX = "clusterd-findings-"
+UNREADY_KIND = "host-unready"
+"""The kind of the findings that are no problems themselves; see `views.failover`."""
 _KIND = re.compile(r"host-[a-z-]{1,40}")
 """A less trusted member must not be able to report any other kind of problem."""
 _FIELD_MAX = 220
@@ -81,12 +86,19 @@ def finding_entries(
     known = findings_by_source(before, change.node).get(
         change.name.removeprefix(PREFIX), []
     )
-    node = change.node
-    return [
-        entry("observed", f"{each.text} on {node}", wall, node=node, cause=each.cause)
-        for each in _decode(change.value or "")
-        if each not in known
-    ][:_ENTRIES_MAX]
+    new = [each for each in _decode(change.value or "") if each not in known]
+    return [_entry(before, change.node, each, wall) for each in new[:_ENTRIES_MAX]]
+
+
+def _entry(
+    state: Replicated, node: NodeName, found: Finding, wall: float
+) -> HistoryEntry:
+    text = f"{found.text} on {node}"
+    event = entry("observed", text, wall, node=node, cause=found.cause)
+    if state.format < INCIDENT_HISTORY_FORMAT or found.kind == UNREADY_KIND:
+        return event
+    severity = "error" if found.is_error else "warning"
+    return replace(event, subjects=(found.what,), severity=severity)
 
 
 def _holds_findings(attribute: NodeAttribute | AttributeChange) -> bool:

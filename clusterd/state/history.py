@@ -42,6 +42,7 @@ def entry(kind: str, text: str, wall: float, **fields: str) -> HistoryEntry:
         duration=0.0,
         is_remote=False,
         subjects=(),
+        planned_until_wall=0.0,
         **fields,
     )
 

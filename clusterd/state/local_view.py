@@ -254,6 +254,9 @@ class LocalView:
     """Raft has not yet dropped a vote that was removed from `voters`."""
     findings: tuple[Finding, ...] = ()
     """What this node now sees on its host; the log may not have it yet."""
+    is_unadmitted: bool = False
+    """The log does not show this node as online with its current runner. What it says
+    about the node's resources may then be from before a reboot."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this node or has sent a heartbeat recently."""

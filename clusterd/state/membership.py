@@ -4,9 +4,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.fencing import CONFIRMED_BY, FencingState
-from clusterd.model.format_changes import SELF_RESET_FORMAT
+from clusterd.model.format_changes import INCIDENT_HISTORY_FORMAT, SELF_RESET_FORMAT
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.status import NodeHistory
+from clusterd.state.absences import absence_periods
 from clusterd.state.activity import reset_for_probe
 from clusterd.state.attributes import drop_node_attributes
 from clusterd.state.command import (
@@ -16,6 +17,7 @@ from clusterd.state.command import (
     Found,
     Release,
     RemoveMember,
+    ReportQuorumLoss,
     ReportThaw,
     SetAddress,
     SetVote,
@@ -67,11 +69,15 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
     )
     event = entry(
         "founded",
-        f"cluster {command.cluster} created on {command.node}",
+        f"{_titled(command.cluster)} created on {command.node}",
         command.wall,
         node=command.node,
     )
     return accept(with_format(created, command.format), event, detail=command.raft_id)
+
+
+def _titled(cluster: str) -> str:
+    return "the cluster was" if cluster == "cluster" else f"cluster {cluster}"
 
 
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:
@@ -267,7 +273,21 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
         cause=command.reason,
     )
     changed = drop_node_attributes(state.with_member(lost), member.name)
+    if state.format >= INCIDENT_HISTORY_FORMAT:
+        until = max(map(sum, absence_periods(changed, lost)), default=0.0)
+        if until > command.wall:
+            text = f"{member.name} has shut down as planned"
+            event = replace(event, text=text, planned_until_wall=until)
     return accept(changed, event)
+
+
+def report_quorum_loss(
+    state: Replicated, command: ReportQuorumLoss
+) -> tuple[Replicated, Reply]:
+    """Record in the history a period in which a node could commit nothing."""
+    text = f"{command.node} has quorum again"
+    event = entry("quorum-regained", text, command.wall, node=command.node)
+    return accept(state, replace(event, duration=command.seconds))
 
 
 def report_thaw(state: Replicated, command: ReportThaw) -> tuple[Replicated, Reply]:

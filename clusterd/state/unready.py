@@ -12,12 +12,9 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource, primitives_of
 from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Status
-from clusterd.state.findings import Finding, reported_findings
+from clusterd.state.findings import UNREADY_KIND, Finding, reported_findings
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
-
-UNREADY_KIND = "host-unready"
-"""The kind of the findings. They are no problems themselves; see `views.failover`."""
 
 
 @dataclass(frozen=True, slots=True, order=True)

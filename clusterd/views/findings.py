@@ -5,11 +5,15 @@ from typing import cast
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ProblemDocument, ProblemKind
-from clusterd.state.findings import Finding, findings_by_source, reported_findings
+from clusterd.state.findings import (
+    UNREADY_KIND,
+    Finding,
+    findings_by_source,
+    reported_findings,
+)
 from clusterd.state.local_view import LocalView
-from clusterd.state.name_lists import abbreviate
+from clusterd.state.name_lists import abbreviate, with_node
 from clusterd.state.replicated import Replicated
-from clusterd.state.unready import UNREADY_KIND
 from clusterd.views.problem_document import problem
 
 
@@ -51,6 +55,6 @@ def _merged(found: Iterable[tuple[NodeName, Finding]]) -> Iterator[ProblemDocume
             what,
             f"{text} on {abbreviate(nodes)}",
             cause,
-            first.hint,
+            with_node(first.hint, nodes),
         )
         yield {**document, "nodes": nodes}

@@ -3,23 +3,31 @@
 The log does not record causality, so it is inferred from the transition id, from the
 lost node, and otherwise from closeness in time. The cluster's retries of one operation
 form one incident, however long the pauses between them are. So do the failures of a
-restart loop, and the loss and return of a node.
+service that follow each other closely, the loss and return of a node, and a loss of
+quorum with the nodes' return. The limits are those of the alerts (`incident_rules`).
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from clusterd.model.names import InstanceName, history_name
 from clusterd.model.reason import is_check_failure
-from clusterd.state.documents import HistoryDocument, IncidentDocument
+from clusterd.state.documents import HistoryDocument, IncidentDocument, StatusDocument
 from clusterd.views.alerts.messages import is_position_entry
-from clusterd.views.legacy_text import entry_operation, entry_subjects
+from clusterd.views.incident_rules import GATHER, QUIET, RELATED, failures_end
+from clusterd.views.incident_verdicts import (
+    NO_QUORUM,
+    QUORUM_REGAINED,
+    evicts_during,
+    is_cut_off,
+    is_overdue,
+    primitive_of,
+    service_of_entry,
+    verdict,
+)
+from clusterd.views.legacy_text import entry_operation, entry_subjects, problem_kind
 
 INCIDENT_GAP = 2.0
 """Seconds without an event after which the next one starts a new incident."""
-_LOOP_GAP = 120.0
-"""Seconds within which another failed monitor continues the incident of a resource.
-That is twice the longest pause between restarts."""
 
 _CONSEQUENCES = frozenset(
     {
@@ -31,10 +39,19 @@ _CONSEQUENCES = frozenset(
 )
 _WITHOUT_CONSEQUENCES = frozenset({"observed", "repaired"})
 _SUCCESS_KINDS = frozenset({"started", "stopped", "promoted", "demoted", "reloaded"})
-_AFTER_LOSS = frozenset({"node-released", "node-cleared", "node-online"})
+_AFTER_LOSS = frozenset(
+    {
+        *("node-released", "node-cleared", "node-online", "left"),
+        *("fencing", "fenced", "fencing-failed", "fencing-withdrawn"),
+    }
+)
+_AFTER_RETURN = frozenset({"self-reset", "isolated", "power-on-failed", "vote"})
+"""What is recorded about a node's loss only when the node is back, or nearly."""
+_OF_NODES = frozenset({"node-lost", "thawed", QUORUM_REGAINED, *_AFTER_RETURN})
+"""The causes that a loss of quorum explains."""
 
 
-@dataclass
+@dataclass(eq=False)
 class _Incident:
     """An incident that is being collected."""
 
@@ -44,8 +61,10 @@ class _Incident:
     lost: set[str] = field(default_factory=set)
     nodes: set[str] = field(default_factory=set)
     """The nodes that its causes are about."""
-    failed: dict[tuple[str, str], float] = field(default_factory=dict)
-    """By operation and primitive, the time of the last failure that is a cause."""
+    failed: dict[str, list[float]] = field(default_factory=dict)
+    """By service, the times of its failures."""
+    failed_stops: set[tuple[str, str]] = field(default_factory=set)
+    """The nodes and primitives whose stop has failed, and has not succeeded since."""
 
     def add(self, entry: HistoryDocument) -> None:
         """Append the next entry."""
@@ -55,16 +74,26 @@ class _Incident:
             self.transitions.add(entry["transition"])
         if entry["kind"] == "node-lost":
             self.lost.add(entry["node"])
-        elif entry["kind"] == "node-online":
+        elif entry["kind"] in ("node-online", "left"):
             self.lost.discard(entry["node"])
-        elif entry["kind"] == "failed" and _is_cause(entry):
-            self.failed[_task(entry)] = entry["at_wall"]
-        if entry["node"] and _is_cause(entry):
+        elif entry["kind"] == "failed":
+            self.failed.setdefault(service_of_entry(entry), []).append(entry["at_wall"])
+        if entry["kind"] == "stopped":
+            self.failed_stops.discard((entry["node"], primitive_of(entry)))
+        elif entry["kind"] == "failed" and entry_operation(entry) == "stop":
+            self.failed_stops.add((entry["node"], primitive_of(entry)))
+        if entry["node"] and is_cause(entry):
             self.nodes.add(entry["node"])
 
 
-def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
-    """Group `entries`, which are in log order, into incidents, oldest first."""
+def incidents(
+    entries: Iterable[HistoryDocument], status: StatusDocument | None = None
+) -> list[IncidentDocument]:
+    """Group `entries`, which are in log order, into incidents, oldest first.
+
+    `status` adds what the log cannot have yet: that its node is without quorum, and
+    that a node has not returned from a planned shutdown.
+    """
     found: list[_Incident] = []
     latest: _Incident | None = None
     for entry in entries:
@@ -75,9 +104,66 @@ def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
             incident = _Incident()
             found.append(incident)
         incident.add(entry)
-        if entry["kind"] not in _WITHOUT_CONSEQUENCES:
+        if entry["kind"] not in (*_WITHOUT_CONSEQUENCES, QUORUM_REGAINED):
             latest = incident
-    return [_document(each) for each in _merge_retries(found)]
+    found = _merge_quorum_losses(_merge_retries(found))
+    now_wall = max((each.ends for each in found), default=0.0)
+    if status is not None:
+        now_wall = status["now_wall"]
+        for entry in _current_quorum_loss(status):
+            found.append(_Incident())
+            found[-1].add(entry)
+    return [_document(each, now_wall) for each in found]
+
+
+def _current_quorum_loss(status: StatusDocument) -> Iterator[HistoryDocument]:
+    """Yield an entry if the node of `status` has no quorum, with an unused index."""
+    for each in status["problems"]:
+        if problem_kind(each) == "no-quorum" and "planned" not in each:
+            yield {
+                "index": status["index"] + 1,
+                "at_wall": status["now_wall"],
+                "kind": NO_QUORUM,
+                "text": f"{status['node']} has no quorum, so it knows no later events",
+                "node": status["node"],
+                "resource": "",
+                "author": "",
+                "cause": each["cause"],
+                "transition": "",
+                "duration": status["freshness"]["age"] or 0.0,
+            }
+
+
+def _began(entry: HistoryDocument) -> float:
+    """Return the time of an entry, or for a loss of quorum that of its beginning."""
+    is_period = entry["kind"] in (NO_QUORUM, QUORUM_REGAINED)
+    return entry["at_wall"] - (entry["duration"] if is_period else 0.0)
+
+
+def _merge_quorum_losses(found: list[_Incident]) -> list[_Incident]:
+    """Add to each loss of the cluster's quorum what the nodes did when it returned.
+
+    A node that stays away is an incident of its own.
+    """
+    for loss in [each for each in found if not is_cut_off(each.entries)]:
+        if loss not in found:
+            continue
+        began, ended = min(map(_began, loss.entries)), loss.ends
+        parts = [
+            each
+            for each in found
+            if each is loss
+            or (
+                not each.lost
+                and began <= each.entries[0]["at_wall"] <= each.ends <= ended + QUIET
+                and {e["kind"] for e in each.entries if is_cause(e)} <= _OF_NODES
+            )
+        ]
+        entries = (entry for each in parts[1:] for entry in each.entries)
+        for entry in entries:
+            parts[0].add(entry)
+        found = [each for each in found if each not in parts[1:]]
+    return found
 
 
 def _merge_retries(found: list[_Incident]) -> list[_Incident]:
@@ -91,10 +177,11 @@ def _merge_retries(found: list[_Incident]) -> list[_Incident]:
         if _is_unprompted(entries):
             earlier = (failing[each] for each in failed or done if each in failing)
             target = next(earlier, incident)
-            if failed:
-                failing.setdefault(failed[0], target)
-        for each in done:
-            failing.pop(each, None)
+        for each in entries:
+            if each["kind"] == "failed" and each["transition"]:
+                failing[_task(each)] = target
+            elif each["kind"] in _SUCCESS_KINDS:
+                failing.pop(_task(each), None)
         if target is incident:
             merged.append(incident)
         else:
@@ -105,31 +192,31 @@ def _merge_retries(found: list[_Incident]) -> list[_Incident]:
 
 def _is_unprompted(entries: list[HistoryDocument]) -> bool:
     """Tell whether an incident begins with a transition that no event explains."""
-    return bool(entries[0]["transition"]) and not any(map(_is_cause, entries))
+    return bool(entries[0]["transition"]) and not any(map(is_cause, entries))
 
 
 def _task(entry: HistoryDocument) -> tuple[str, str]:
-    return entry_operation(entry), history_name(InstanceName(entry["resource"]))
+    return entry_operation(entry), primitive_of(entry)
 
 
 def _find_incident(
     entry: HistoryDocument, found: list[_Incident], latest: _Incident | None
 ) -> _Incident | None:
     """Return the incident that `entry` belongs to; None if it starts a new one."""
-    task = _task(entry) if entry["kind"] == "failed" and _is_cause(entry) else None
     for each in reversed(found):
-        if entry["transition"] in each.transitions:
-            return each
-        if entry["kind"] in _AFTER_LOSS and entry["node"] in each.lost:
-            return each
-        if task in each.failed and entry["at_wall"] - each.failed[task] <= _LOOP_GAP:
+        if _continues(entry, each):
             return each
     if (
         latest is None
         or entry["at_wall"] - entry["duration"] - latest.ends > INCIDENT_GAP
     ):
         return None
-    if entry["kind"] in ("joined", "self-reset", *_WITHOUT_CONSEQUENCES):
+    if entry["kind"] in (
+        "joined",
+        "self-reset",
+        QUORUM_REGAINED,
+        *_WITHOUT_CONSEQUENCES,
+    ):
         return None
     if entry["kind"] == "decided" and is_check_failure(
         entry["text"].partition(": ")[2]
@@ -137,13 +224,42 @@ def _find_incident(
         return None
     if entry["kind"] == "node-online":
         return _arrival_incident(entry, found, latest)
-    if not _is_cause(entry):
+    if not is_cause(entry):
         return latest
     # Keep a multi-part request, or one fault with several victims, together.
-    causes = [each for each in latest.entries if _is_cause(each)]
+    causes = [each for each in latest.entries if is_cause(each)]
     if causes and _cause_key(causes[-1]) != _cause_key(entry):
         return None
     return latest
+
+
+def _continues(entry: HistoryDocument, incident: _Incident) -> bool:
+    """Tell whether an entry belongs to an incident, whatever has happened since."""
+    kind, node, wall = entry["kind"], entry["node"], entry["at_wall"]
+    if entry["transition"] in incident.transitions:
+        return True
+    if kind in _AFTER_LOSS:
+        return node in incident.lost
+    is_retry = entry_operation(entry) == "stop" and not entry["transition"]
+    if is_retry and (node, primitive_of(entry)) in incident.failed_stops:
+        return True
+    if kind == "failed" and is_cause(entry):
+        walls = incident.failed.get(service_of_entry(entry))
+        return walls is not None and wall <= failures_end(walls) + QUIET
+    if kind == "observed" and "severity" in entry:
+        first = incident.entries[0]
+        is_alike = first["kind"] == kind and first.get("service") == entry.get(
+            "service"
+        )
+        return is_alike and "severity" in first and wall - incident.ends <= RELATED
+    is_recent = node in incident.lost or wall - incident.ends <= GATHER
+    if kind == QUORUM_REGAINED:
+        return is_recent and any(evicts_during(e, entry) for e in incident.entries)
+    if kind in _AFTER_RETURN and is_recent:
+        return any(
+            (e["kind"], e["node"]) == ("node-lost", node) for e in incident.entries
+        )
+    return False
 
 
 def _arrival_incident(
@@ -162,7 +278,7 @@ def _is_agent_attribute(entry: HistoryDocument) -> bool:
     return entry["kind"] == "attribute" and bool(entry["resource"])
 
 
-def _is_cause(entry: HistoryDocument) -> bool:
+def is_cause(entry: HistoryDocument) -> bool:
     """Tell whether an entry is an initial event rather than a consequence.
 
     A failure within a transition is a consequence; a failed recurring monitor is not.
@@ -178,16 +294,11 @@ def _cause_key(entry: HistoryDocument) -> tuple[str, str, int]:
     return entry["kind"], entry["author"], version
 
 
-def _document(incident: _Incident) -> IncidentDocument:
-    entries = incident.entries
-    cause = next(filter(_is_cause, entries), None) or _retry_summary(entries)
-    if cause["kind"] == "failed" and _is_cause(cause):
-        task = operation, name = _task(cause)
-        alike = [e for e in entries if e["kind"] == "failed" and _task(e) == task]
-        if alike[-1]["at_wall"] - cause["at_wall"] > INCIDENT_GAP:
-            text = f"{operation} of {name} failed {len(alike)} times"
-            cause = {**alike[-1], "text": text}
-    start = min(each["at_wall"] for each in entries)
+def _document(incident: _Incident, now_wall: float) -> IncidentDocument:
+    entries = sorted(incident.entries, key=lambda each: each["index"])
+    cause = _headline(entries, now_wall)
+    start = min(map(_began, entries))
+    severity, subjects = verdict(entries, now_wall)
     return {
         "id": entries[0]["index"],
         "at_wall": start,
@@ -198,7 +309,37 @@ def _document(incident: _Incident) -> IncidentDocument:
         "failures": sum(each["kind"] == "failed" for each in entries),
         "transitions": sorted(incident.transitions),
         "entries": sorted(entries, key=lambda each: each["at_wall"]),
+        "severity": severity,
+        "subjects": subjects,
     }
+
+
+def _headline(entries: list[HistoryDocument], now_wall: float) -> HistoryDocument:
+    """Return the initial event of an incident, or a summary of its repetitions."""
+    regained = [each for each in entries if each["kind"] == QUORUM_REGAINED]
+    if regained and not is_cut_off(entries):
+        longest = max(regained, key=lambda each: each["duration"])
+        nodes = ", ".join(sorted({each["node"] for each in regained}))
+        text = f"no quorum for {longest['duration']:.0f} s on {nodes}"
+        return {**longest, "text": text}
+    cause = next(filter(is_cause, entries), None) or _retry_summary(entries)
+    if is_overdue(cause, entries, now_wall):
+        return {**cause, "text": f"{cause['text']}, but did not return in time"}
+    if cause["kind"] == "failed" and is_cause(cause):
+        alike = [
+            e for e in entries if e["kind"] == "failed" and _task(e) == _task(cause)
+        ]
+        if alike[-1]["at_wall"] - cause["at_wall"] > INCIDENT_GAP:
+            return {**alike[-1], "text": _repeated(alike)}
+    return cause
+
+
+def _repeated(failures: list[HistoryDocument]) -> str:
+    """Return the title for several failures of one operation."""
+    operation, name = _task(failures[0])
+    return (
+        f"{operation} of {failures[0].get('title', name)} failed {len(failures)} times"
+    )
 
 
 def _retry_summary(entries: list[HistoryDocument]) -> HistoryDocument:
@@ -206,12 +347,10 @@ def _retry_summary(entries: list[HistoryDocument]) -> HistoryDocument:
     failures = [each for each in entries if each["kind"] == "failed"]
     if not failures or not _is_unprompted(entries):
         return next((e for e in entries if not _is_agent_attribute(e)), entries[0])
-    task = operation, name = _task(failures[0])
+    task = _, name = _task(failures[0])
     results = [e for e in entries if e["kind"] != "decided" and _task(e) == task]
     attempts = [each for each in results if each["kind"] == "failed"]
-    text = attempts[0]["text"]
-    if len(attempts) > 1:
-        text = f"{operation} of {name} failed {len(attempts)} times"
+    text = _repeated(attempts) if len(attempts) > 1 else attempts[0]["text"]
     last = results[-1]
     is_other_instance = (
         last["resource"] != name and last["node"] != attempts[-1]["node"]
@@ -228,5 +367,7 @@ def incident_concerns(incident: IncidentDocument, names: frozenset[str]) -> bool
 
 def entry_concerns(entry: HistoryDocument, names: frozenset[str]) -> bool:
     """Tell whether an entry is about one of these nodes or resources."""
+    if entry["kind"] == NO_QUORUM:
+        return True  # Nothing is known about any of them.
     named = (entry["node"], entry["resource"], *entry_subjects(entry))
     return any(each in names or each.partition(":")[0] in names for each in named)

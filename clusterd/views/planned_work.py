@@ -16,7 +16,6 @@ from clusterd.model.helper import Helper
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.load_balancer import Pool, PoolMember
 from clusterd.model.membership import (
-    DAEMON_STOPPED,
     LEFT_UNFINISHED,
     Member,
     MemberState,
@@ -25,15 +24,21 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Resource, Role, primitives_of
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.status import HoldKind, NodeHistory, Operation
+from clusterd.state.absences import (
+    RESTART_LIMIT,
+    RETURN_LIMIT,
+    absence_periods,
+    drain_periods,
+)
 from clusterd.state.activity import promoted_nodes
 from clusterd.state.bans import Bans
 from clusterd.state.documents import ProblemDocument
-from clusterd.state.held_resources import held_resources
 from clusterd.state.hosts import hosts_of
 from clusterd.state.local_view import LocalView
 from clusterd.state.promotions import active_instances
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import Presence, in_standby, presence, why_stopped
+from clusterd.views.degraded import IN_PROGRESS
 from clusterd.views.recoveries import (
     STEP_GAP,
     Recoveries,
@@ -43,12 +48,15 @@ from clusterd.views.recoveries import (
 from clusterd.views.relations import prerequisites
 from clusterd.views.resources import is_disabled
 
-RETURN_LIMIT = 600.0
-"""Seconds for which a node that was put in standby, or added, may be absent."""
-RESTART_LIMIT = 60.0
-"""The same for a node whose daemon was stopped without a standby."""
 SETTLE_LIMIT = 20.0
 """Seconds for a new daemon to find the others, and for the test of a tie-breaker."""
+PLAN_LIMIT = 2.5
+"""Seconds after an event for which a follower assumes that a plan is being made."""
+_PLANNED_FOR = frozenset(
+    {"configured", "load-balancer", "failed", "cleanup", "restart", "reload"}
+    | {"standby", "standby-ended", "ban", "ban-ended", "pin", "maintenance-ended"}
+)
+"""The kinds of history entry to which the coordinator usually responds with actions."""
 _MONITOR_DEFAULT = 30.0
 """Seconds to allow for the first result of a monitor that the configuration omits."""
 
@@ -103,22 +111,10 @@ class PlannedWork:
             age = self._local.heartbeat_ages.get(member.name, 0.0)
             is_exiting = member.name in self._local.exiting and age < RESTART_LIMIT
             return is_exiting or self._is_drained(member)
-        if member.state is MemberState.LOST and held_resources(
-            self._state, member.name
-        ):
-            return False
-        limit = RETURN_LIMIT if in_standby(member.name, self._state) else RESTART_LIMIT
-        is_stopped = member.reason == DAEMON_STOPPED
-        return self._is_drained(member) or (
-            is_stopped and self._is_within(member.since_wall, limit)
-        )
+        return any(self._is_within(*e) for e in absence_periods(self._state, member))
 
     def _is_drained(self, member: Member) -> bool:
-        return any(
-            each.until_reboot and self._is_within(each.since_wall, RETURN_LIMIT)
-            for each in self._state.status.holds
-            if (each.kind, each.node) == (HoldKind.STANDBY, member.name)
-        )
+        return any(self._is_within(*e) for e in drain_periods(self._state, member))
 
     def awaits_link(self, peer: NodeName) -> bool:
         """Tell whether the links to `peer` are down only because a daemon restarts."""
@@ -139,6 +135,21 @@ class PlannedWork:
     def tests_tiebreaker(self) -> bool:
         """Whether the nodes have had no time to test a new round of the tie-breaker."""
         return self._local.untested_for < SETTLE_LIMIT
+
+    @property
+    def awaits_plan(self) -> bool:
+        """Whether another node may still be planning its response to an event.
+
+        The log shows nothing of a transition before its first operation. After
+        `PLAN_LIMIT`, the coordinator's heartbeats report that it waits for its planner.
+        """
+        state, local = self._state, self._local
+        if not local.has_quorum or state.coordinator in (None, local.node):
+            return False
+        return any(
+            each.kind in _PLANNED_FOR and 0 <= self.now_wall - each.at_wall < PLAN_LIMIT
+            for each in state.history[-1:]
+        )
 
     # Resources.
 
@@ -170,6 +181,21 @@ class PlannedWork:
             return False
         limit = _monitor_time(clone) + STEP_GAP
         return self._is_changing(clone) or self._has_started(clone.name, None, limit)
+
+    def awaits_acknowledgement(self, clone: Clone) -> bool:
+        """Tell whether a replica that planned work has started may soon connect.
+
+        It will not if its monitor reports a state that does not end by itself.
+        """
+        promoted = promoted_nodes(clone, self._state)
+        replicas = [
+            history
+            for member, history in self._histories(clone)
+            if member.name not in promoted
+            and presence(history, member) is Presence.ACTIVE
+        ]
+        is_stuck = bool(replicas) and all(map(_needs_operator, replicas))
+        return self.awaits_scores(clone) and not is_stuck
 
     def awaits_promotion(self, clone: Clone) -> bool:
         """Tell whether planned work is about to give `clone` a promoted instance."""
@@ -405,6 +431,14 @@ class PlannedWork:
         """Whether any operation is running within its timeout, or has just ended."""
         histories = self._state.status.history.values()
         return self._is_in_time(e for history in histories for e in history.pending)
+
+
+def _needs_operator(history: NodeHistory | None) -> bool:
+    """Tell whether a monitor reports a degradation that is not work in progress."""
+    return history is not None and any(
+        each.is_degraded and not each.reason.startswith(IN_PROGRESS)
+        for each in history.monitors.values()
+    )
 
 
 def _monitor_time(top: Resource) -> float:

@@ -177,7 +177,7 @@ def _failover_problems(
         found = problem(
             "resource-commits-blocked", "error", clone.name, text, cause, hint
         )
-        yield marked(found, is_planned=work.awaits_scores(clone))
+        yield marked(found, is_planned=work.awaits_acknowledgement(clone))
     for each in failover_obstacles(state, resources, protection):
         name, text = each.resource, f"{each.resource} cannot fail over"
         found = problem("no-failover", "warning", name, text, each.cause, each.hint)

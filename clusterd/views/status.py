@@ -37,6 +37,7 @@ from clusterd.state.load_balancers.waits import DrainWaits
 from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby
+from clusterd.views.alerts.subjects import service_of
 from clusterd.views.certificates import certificate_problems
 from clusterd.views.degraded import is_outage
 from clusterd.views.expiry import expiry_problems, is_expiry_outage
@@ -58,6 +59,7 @@ from clusterd.views.planned_work import PlannedWork
 from clusterd.views.problems import STALE_AFTER, problems
 from clusterd.views.protection import protection_documents
 from clusterd.views.provider_token import provider_token_problems
+from clusterd.views.proxy_names import renamed_problem, with_proxy_names
 from clusterd.views.remote_status import as_remote_status, own_part
 from clusterd.views.resources import resource_document
 from clusterd.views.secrets import (
@@ -110,10 +112,11 @@ def _status_document(
         found += [*behind_problems(replicated), *unloaded_problems(replicated)]
         found += difference_problems(replicated)
     found = _with_outages(present, resources, found, now_wall)
+    found = [renamed_problem(each, replicated.configuration) for each in found]
     health = _health(local, found, work)
     steps = [each for each in found if _is_step(each)]
     found = [_softened(each) for each in sorted(found, key=_rank) if not _is_step(each)]
-    is_active = bool(steps) or is_recovering(replicated, local)
+    is_active = bool(steps) or is_recovering(replicated, local) or work.awaits_plan
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {
         "cluster": replicated.cluster,
@@ -403,7 +406,23 @@ def history_document(entry: HistoryEntry) -> HistoryDocument:
         "subjects": [*entry.subjects],
     }
     operation, subjects = entry_operation(document), entry_subjects(document)
+    if entry.severity:
+        document["severity"] = entry.severity
+    if entry.planned_until_wall:
+        document["planned_until_wall"] = entry.planned_until_wall
     return {**document, "operation": operation, "subjects": subjects}
+
+
+def described_entry(entry: HistoryEntry, state: Replicated) -> HistoryDocument:
+    """Return a history entry with what the current configuration says about it."""
+    document, configuration = history_document(entry), state.configuration
+    name = entry.resource or next(iter(document["subjects"]), "")
+    if entry.kind in ("failed", "notification-failed", "observed") and name:
+        document["service"] = service_of(name, state)
+    if (title := with_proxy_names(name, configuration)) != name:
+        document["title"] = title
+    document["text"] = with_proxy_names(entry.text, configuration)
+    return document
 
 
 def history_since(
@@ -419,7 +438,7 @@ def history_since(
     `resource` also matches the instances of a clone (`haproxy` finds `haproxy:1`).
     """
     kept = [
-        history_document(each)
+        described_entry(each, replicated)
         for each in replicated.history
         if (since_wall is None or each.at_wall >= since_wall)
         and (resource is None or each.resource.partition(":")[0] == resource)

@@ -442,6 +442,7 @@ def _format_5_commands(cluster):
     )
     yield commands.CleanUp(resource="worker", wall=wall)
     yield commands.ConfirmDeferrals(node="n1", session=session, as_of=1)
+    yield commands.ReportQuorumLoss(node="n1", seconds=12.5, wall=wall)
     yield commands.ReportRepair(node="n1", instance="vip", cause="removed", wall=wall)
     finding = Finding("host-address", "vip", "the address is up outside the cluster")
     for found in ([finding], []):

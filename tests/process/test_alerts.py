@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.api.client import LocalClient
-from clusterd.views.alerts.problems import HOLD
+from clusterd.views.incident_rules import HOLD
 from scripts.lab.waiting import wait_until
 from tests.fakes.alert_receivers import Receiver, Smtp, Webhook, receiving
 from tests.lab.howto.page import section
@@ -216,9 +216,14 @@ def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
         sender.stop(signal.SIGKILL)
         lost = "problem no-quorum quorum"
         survivor.wait("the survivor's alert", lambda: lost in _told(hook))
+        assert f"{survivor.name} has no quorum" in survivor.must("history").stdout
+        time.sleep(HOLD)  # The alerts may have noticed the loss a moment earlier.
         for each in broken.values():
             each.unlink()
         sender.start()
+        survivor.wait(
+            "the record", lambda: "no quorum for" in survivor.must("history").stdout
+        )
         ends = {"resolved no-quorum quorum", "resolved resource-not-running vip"}
         survivor.wait("the ends", lambda: ends <= {*_told(hook)})
 

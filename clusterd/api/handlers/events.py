@@ -23,13 +23,15 @@ from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.rollout import Rollout, RolloutPhase
 from clusterd.model.user import Role
+from clusterd.state.absences import RESTART_LIMIT
 from clusterd.state.documents import NodeStateName, ResourceStateName
 from clusterd.state.load_balancers.servers import find_balancer
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, in_standby, is_managed
 from clusterd.views.load_balancers import are_proxies_synced, proxy_errors
 from clusterd.views.status import (
-    history_document,
+    described_entry,
     is_recovering,
     node_state_name,
     resource_documents,
@@ -67,7 +69,7 @@ async def stream_events(
         for entry in state.history:
             if entry.index > since:
                 if entry.at_wall >= since_wall and _concerns(entry, resource, node):
-                    await emit(cast("Json", history_document(entry)))
+                    await emit(cast("Json", described_entry(entry, state)))
                 seen = entry.index
         if not follow:
             return {"index": seen}
@@ -114,7 +116,8 @@ async def wait(
     `since_index` on.
 
     With `balancer` and `server`, it waits until the members that `lb-drain` has drained
-    have no connections. A remote member waits only for its own resources.
+    have no connections. A remote member waits only for its own resources. A node that
+    has just started first waits until its state is current.
     """
     state = context.state()
     since = state.index if since_index is None else since_index
@@ -132,12 +135,12 @@ async def wait(
     else:
         reached = _converged(context, obstacles, since if only_affected else 0)
     while True:
-        state = context.state()
+        state, is_outdated = context.state(), _is_outdated(context.backend.live())
         for entry in state.history:
             if entry.index > since:
-                await emit(cast("Json", history_document(entry)))
+                await emit(cast("Json", described_entry(entry, state)))
         since = max(since, state.index)
-        if await reached(state):
+        if not is_outdated and await reached(state):
             document = await read_status(context.backend, state)
             return {
                 "reached": True,
@@ -148,6 +151,14 @@ async def wait(
         if state.remotes:
             await asyncio.sleep(PAUSE_PER_REMOTE * len(state.remotes))
         await _wait_for_change(context, since, obstacles)
+
+
+def _is_outdated(live: LocalView) -> bool:
+    """Tell whether this node's state may be from before its restart or absence."""
+    if live.isolated is not None:  # It manages resources by its own observations.
+        return False
+    is_returning = live.is_unadmitted and live.uptime < RESTART_LIMIT
+    return live.freshness is None or is_returning
 
 
 async def _wait_for_change(

@@ -127,7 +127,8 @@ def _expand_names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
 
 
 def _incidents(session: Session) -> list[IncidentDocument]:
-    return incidents(session.query_list("history", "entries", {"limit": HISTORY_MAX}))
+    entries = session.query_list("history", "entries", {"limit": HISTORY_MAX})
+    return incidents(entries, session.status())
 
 
 @history.command()

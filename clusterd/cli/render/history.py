@@ -22,7 +22,8 @@ from clusterd.cli.layout import (
 )
 from clusterd.model.history import describe_change
 from clusterd.state.documents import HistoryDocument, IncidentDocument
-from clusterd.views.incidents import entry_concerns
+from clusterd.views.incident_verdicts import NO_QUORUM, QUORUM_REGAINED
+from clusterd.views.incidents import entry_concerns, is_cause
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 _LISTED_MAX = 4
@@ -35,6 +36,7 @@ _FAILURE_KINDS = (
     "thawed",
     "isolated",
     "self-reset",
+    NO_QUORUM,
 )
 _SUCCESS_KINDS = ("started", "promoted", "reloaded", "node-online", "joined")
 
@@ -78,29 +80,39 @@ def _credit(text: str, separator: str, author: str) -> str:
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
-    """Return the incident's decisions and further failures, without their reasons."""
+    """Return the incident's other causes, decisions and failures, without reasons."""
     entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
-    # For a lost node, `fence` only waits; a real fencing is an incident of its own.
-    waits = [("fence", [e["node"]]) for e in entries if e["kind"] == "node-lost"]
-    changes = (
-        (entry_operation(each), entry_subjects(each))
-        for each in entries
-        if each["kind"] == "decided"
-    )
-    decided = [
-        f"wait for {each[1][0]}" if each in waits else describe_change(*each)
-        for each in changes
-    ]
-    failed = [
-        f"{each['node']} is lost" if each["kind"] == "node-lost" else each["text"]
-        for each in entries
-        if each["kind"] in _FAILURE_KINDS and each["text"] != incident["what"]
+    others = [each for each in entries if each["text"] != incident["what"]]
+    causes = [
+        each["text"]
+        for each in filter(is_cause, others)
+        if not _is_failure(each) and each["kind"] != QUORUM_REGAINED
     ]
     lost = {each["node"] for each in entries if each["kind"] == "node-lost"}
+    # Unless a device is used, `fence` only waits for the end of the node's lease.
+    waiting = lost - {each["node"] for each in entries if each["kind"] == "fencing"}
+    decided = [_decision(e, waiting) for e in entries if e["kind"] == "decided"]
+    failed = [
+        f"{each['node']} is lost" if each["kind"] == "node-lost" else each["text"]
+        for each in filter(_is_failure, others)
+    ]
     back = [e["node"] for e in entries if e["kind"] == "node-online"]
-    lines: list[Cell] = [f"· {_abbreviate(decided)}"] if decided else []
+    lines: list[Cell] = [f"· {_abbreviate(e)}" for e in (causes, decided) if e]
     lines += [f"· {node} is online again" for node in back if node in lost]
     return [*lines, Span(f"✖ {_abbreviate(failed)}", Style.BAD)] if failed else lines
+
+
+def _decision(entry: HistoryDocument, waiting: set[str]) -> str:
+    operation, subjects = entry_operation(entry), entry_subjects(entry)
+    if operation == "fence" and waiting.intersection(subjects):
+        return f"wait for {subjects[0]}"
+    if "title" in entry:
+        subjects = [entry["title"], *subjects[1:]]
+    return describe_change(operation, subjects)
+
+
+def _is_failure(entry: HistoryDocument) -> bool:
+    return entry["kind"] in _FAILURE_KINDS and "planned_until_wall" not in entry
 
 
 def _abbreviate(words: list[str]) -> str:
@@ -168,7 +180,7 @@ def render_entry(
 
 def _kind(entry: HistoryDocument) -> Span:
     kind = entry["kind"]
-    if kind in _FAILURE_KINDS:
+    if _is_failure(entry):
         return Span(kind, Style.BAD)
     return Span(kind, Style.GOOD if kind in _SUCCESS_KINDS else Style.PLAIN)
 
@@ -187,7 +199,7 @@ def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:
 def progress_line(entry: HistoryDocument) -> Line | None:
     """Return the line to show for an event while waiting, or None to skip it."""
     kind = entry["kind"]
-    if kind in ("decided", "writer"):
+    if kind in ("decided", "writer") or "planned_until_wall" in entry:
         return line(Span(" · ", Style.DIM), entry["text"])
     if kind in ("started", "stopped", "promoted", "demoted", "reloaded", "node-online"):
         return line(Span(" ✔ ", Style.GOOD), *_entry_parts(entry))

@@ -14,7 +14,7 @@ from clusterd.host.clock import steady_time
 from clusterd.model.format_changes import PERIODIC_READINESS_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.state.findings import Finding, findings_by_source
+from clusterd.state.findings import UNREADY_KIND, Finding, findings_by_source
 from clusterd.state.readiness import (
     VALIDATIONS_MAX,
     Validation,
@@ -24,7 +24,7 @@ from clusterd.state.readiness import (
 )
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, why_unmanaged
-from clusterd.state.unready import UNREADY_KIND, active_nodes, unready_finding
+from clusterd.state.unready import active_nodes, unready_finding
 from clusterd.views.node_needs import Needs, periodic_needs
 
 PASS_INTERVAL = 15.0

@@ -134,6 +134,7 @@ class FailoverFinder:
         if fault is None or (fault.is_loss and ":" in key and fault.node == node):
             return None  # A clone instance that returns with its node did not move.
         what = name if key == name else f"the promoted role of {name.partition(':')[0]}"
+        what = entry.get("title", what)
         change = f"moved from {fault.node} to {node}"
         if fault.node == node:
             change = f"was {'restarted' if key == name else 'restored'} on {node}"

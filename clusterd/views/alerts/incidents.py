@@ -26,20 +26,14 @@ from clusterd.views.alerts.messages import (
     headline,
 )
 from clusterd.views.alerts.subjects import (
-    REMOTES,
     is_node,
     is_past,
     service_of,
     subject_of,
 )
-from clusterd.views.status import history_document
+from clusterd.views.incident_rules import GATHER, QUIET, RELATED, REMOTES
+from clusterd.views.status import described_entry
 
-GATHER = 10.0
-"""Seconds between a fault and its message, in which a failover usually completes."""
-QUIET = 20.0
-"""Seconds without a problem after which an incident is over."""
-RELATED = 60.0
-"""Seconds after a change of an incident or node in which new problems belong to it."""
 RECOVERY = 120.0
 """Seconds after a node's return from which other problems are separate incidents."""
 UPDATE_GAP = 300.0
@@ -320,12 +314,12 @@ def _failovers(
     """Return an incident's failovers in full, and briefly those to another node."""
     finder, texts, moves = FailoverFinder(), [], {}
     for entry in state.history:
-        found = finder.read(history_document(entry))
+        found = finder.read(described_entry(entry, state))
         if found is None or found["at_wall"] < began_wall - GATHER:
             continue
         name, source, target = found["subjects"]
         if subject in (f"node {source}", service_of(name, state)):
             texts.append(found["text"].removeprefix("failover: "))
             if source != target:
-                moves[name.partition(":")[0]] = target
+                moves[found.get("title") or name.partition(":")[0]] = target
     return texts, [f"{name} to {target}" for name, target in moves.items()]

@@ -50,21 +50,20 @@ from clusterd.views.alerts.senders import (
     sender,
 )
 from clusterd.views.alerts.subjects import is_past, subject_of
+from clusterd.views.incident_rules import GATHER, HOLD, START_GRACE, node_subject
 
-HOLD = 2.0
-"""Seconds for which a problem must have begun, changed or ended to count."""
 STEP_HOLD = 15.0
-"""The same for a problem of which only the reason or the suggested step has changed."""
+"""Replaces `HOLD` if only the reason or the suggested step of a problem has changed."""
 REQUESTED_HOLD = 600.0
-"""The same for the beginning of a problem that an operator's request has caused."""
+"""Replaces `HOLD` for the beginning of a problem that an operator has requested."""
 SETTLE = 5.0
 """Seconds after a start or the return of quorum in which no problem counts as ended."""
-START_GRACE = 60.0
-"""Seconds for which a new daemon waits for its first quorum without an alert."""
 OBSERVED, LEDGERS = "clusterd-problems", "clusterd-alerts"
 """The names of the private attributes."""
 _AGENT_REASONS = ("resource-degraded", "no-failover", "replica-rejoin")
 """The kinds whose cause can be an agent's request to the operator."""
+_REPORT_TIME = GATHER + 2 * HOLD
+"""Seconds after a fault within which the sender has published its incident."""
 _QUEUE_MAX = 2000
 _TEXTS_SHOWN = 5
 _VALUE_MAX = 32_000
@@ -342,7 +341,7 @@ class ProblemAlerts:
         may_begin = self._connected_at is None and (
             self._was_connected or age >= START_GRACE
         )
-        subject = f"node {self._node}"
+        subject = node_subject(self._node)
         is_back = self._connected_at is not None and subject in shared.reported
         if is_back and channel.incidents is not None:
             channel.outbox.clear()  # The others have reported this node's absence.
@@ -351,6 +350,10 @@ class ProblemAlerts:
             if not channel.outbox and (is_back or channel.incidents is None):
                 channel.record(state, key, None)  # The sender has taken it over.
                 channel.expected.pop(key, None)
+        if channel.incidents is not None and not channel.expected:
+            connected_at = self._connected_at
+            if connected_at is not None and clocks[0] - connected_at < _REPORT_TIME:
+                return  # The sender may be about to report this node's absence.
         own = self._held.keys() if local.is_last_known else self._local
         new = own - self._undecided - shared.expected.keys() if may_begin else set()
         old: Collection[str] = channel.expected

@@ -1,19 +1,16 @@
 """Tell which problems are about the same service, and which only record the past."""
 
-from clusterd.model.backoff import STABLE_AFTER
 from clusterd.model.configuration import Configuration
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.replicated import Replicated
+from clusterd.views.incident_rules import REMOTES, failures_end
 from clusterd.views.planned_work import checks_by_resource
 from clusterd.views.relations import prerequisites
 
-REMOTES = "remote members"
 _RECORDS = ("earlier-failure", "restart-loop")
 """The kinds that stay in `status` after the resource has stopped failing."""
-_REPEAT_MAX = 600.0
-"""Seconds beyond which a failure does not count as a repetition of the previous one."""
 
 
 def subject_of(problem: ProblemDocument, state: Replicated) -> str:
@@ -66,18 +63,11 @@ def _services(configuration: Configuration) -> dict[str, str]:
 
 
 def is_past(problem: ProblemDocument, state: Replicated, now_wall: float) -> bool:
-    """Tell whether a problem only records failures that have ended.
-
-    They have ended after a minute without one, and after twice their last interval.
-    """
+    """Tell whether a problem only records failures that have ended."""
     if problem.get("kind") not in _RECORDS:
         return False
     walls = _failure_times(state).get(ResourceName(problem["what"]))
-    last, interval = problem.get("since_wall") or now_wall, 0.0
-    if walls:
-        last, interval = walls[-1], walls[-1] - walls[-2:][0]
-    limit = 2 * interval if interval <= _REPEAT_MAX else 0.0
-    return now_wall - last > max(STABLE_AFTER, limit)
+    return now_wall > failures_end(walls or [problem.get("since_wall") or now_wall])
 
 
 @IdentityCache

@@ -27,7 +27,7 @@ from clusterd.web.dashboard.graph import build_graph
 from clusterd.web.dashboard.listing import PAGE_SIZE
 from clusterd.web.dashboard.live import Content, PageContext, Viewer, period, status_bar
 from clusterd.web.dashboard.placement import explain_placement, simulate_failure
-from clusterd.web.dashboard.templating import is_fault, url
+from clusterd.web.dashboard.templating import url
 from clusterd.web.dashboard.traffic import Traffic
 
 router = APIRouter(include_in_schema=False)
@@ -296,7 +296,7 @@ async def _balancer(name: str, page: PageContext) -> Content:
 
 async def _incidents(page: PageContext) -> Content:
     listing = page.selection.apply(
-        reversed(incidents(page.events)),
+        reversed(incidents(page.events, page.status)),
         lambda e: " ".join(
             f"{x['text']} {x['cause']} {x['author']}" for x in e["entries"]
         ),
@@ -360,8 +360,8 @@ def _recent(
     wanted = frozenset(names)
     events = [e for e in page.events if not e["kind"].startswith("user-token-")]
     found: dict[str, list[IncidentDocument]] = {"faults": [], "changes": []}
-    for each in reversed(incidents(events)):
-        listed = found["faults" if is_fault(each) else "changes"]
+    for each in reversed(incidents(events, page.status)):
+        listed = found["faults" if each["severity"] else "changes"]
         is_wanted = not wanted or incident_concerns(each, wanted)
         if is_wanted and len(listed) < RECENT_INCIDENTS:
             listed.append(each)

@@ -11,8 +11,9 @@ from markupsafe import Markup
 from clusterd.analysis import explanation_text, status_text
 from clusterd.analysis.durations import format_seconds, format_span
 from clusterd.model.score import score_text
-from clusterd.state.documents import IncidentDocument
+from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.state.name_lists import abbreviate
+from clusterd.views.incident_verdicts import entry_severity
 from clusterd.views.protection_text import summaries
 from clusterd.web.dashboard.graph import relation_words
 
@@ -22,11 +23,9 @@ _TONES = {
         "good": "ok started online serving up unpromoted added joined node-online",
         "lead": "promoted",
         "busy": "starting stopping pending recovering decided",
-        "warn": "degraded warning partial unknown changed rollout-halted rejected"
-        " fencing fenced proxy-outdated notification-failed",
+        "warn": "degraded warning partial unknown changed rejected",
         "held": "standby maintenance unmanaged drain drained",
-        "bad": "failed blocked lost offline unreachable down error removed node-lost"
-        " fencing-failed power-on-failed rejoin-failed",
+        "bad": "failed blocked lost offline unreachable down error removed",
         "ban": "banned",
     }.items()
     for word in words.split()
@@ -40,21 +39,20 @@ def tone(state: str) -> str:
     return _TONES.get(state.lower(), "idle")
 
 
-def is_fault(incident: IncidentDocument) -> bool:
-    """Tell whether anything went wrong in an incident."""
-    kinds = {each["kind"] for each in incident["entries"]}
-    is_cut_off = not kinds.isdisjoint(("thawed", "isolated"))
-    return is_cut_off or any(tone(each) in ("bad", "warn") for each in kinds)
+def entry_tone(entry: HistoryDocument) -> str:
+    """Return the tone of a history entry: that of its severity, or else of its kind."""
+    is_planned = "planned_until_wall" in entry
+    return tone(entry_severity(entry) or ("standby" if is_planned else entry["kind"]))
 
 
 def incident_tone(incident: IncidentDocument) -> str:
-    """Return the tone of an incident's worst event; `busy` for an operator's change."""
-    tones = {tone(each["kind"]) for each in incident["entries"]}
-    if "bad" in tones:
-        return "bad"
-    if incident["author"]:
+    """Return the tone of an incident's severity; `busy` for planned work."""
+    if incident["severity"]:
+        return tone(incident["severity"])
+    entries = incident["entries"]
+    if incident["author"] or any("planned_until_wall" in each for each in entries):
         return "busy"
-    return next((each for each in ("warn", "good") if each in tones), "idle")
+    return "good" if "good" in map(entry_tone, entries) else "idle"
 
 
 def url(*segments: object, **query: object) -> str:
@@ -94,6 +92,7 @@ _environment.globals.update(
 )
 _environment.filters.update(
     tone=tone,
+    entry_tone=entry_tone,
     incident_tone=incident_tone,
     utc=_utc,
     span=format_span,

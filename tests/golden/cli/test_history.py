@@ -50,3 +50,15 @@ def test_author_is_named_if_the_cause_names_a_longer_name() -> None:
     lines = plain_text(render_incident(found, time.gmtime, 200)).splitlines()
 
     assert {each.count("by al") for each in lines if "fencing n2" in each} == {2}
+
+
+def test_incident_with_several_requests_lists_each() -> None:
+    entry = json.loads((CASES / "failover.json").read_text())[0]
+    entry |= {"kind": "standby", "author": "alice", "transition": ""}
+    found = incidents([{**entry, "text": f"standby {each}"} for each in ("n1", "n2")])
+
+    listed = render_incidents(found, frozenset(), entry["at_wall"], time.gmtime, 200)
+
+    _, title, other = plain_text(listed).splitlines()
+    assert "standby n1" in title
+    assert other.strip() == "· standby n2"

@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.attribute import VALUE_MAX
+from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.state.command import SetHold, StartMove
+from clusterd.state.command import Record, SetHold, StartMove
 from clusterd.state.formats import FORMAT_4
 from clusterd.views.status import status_document
 from tests.unit.api.test_synchronous_replicas import PLAIN, TEXT, cluster
@@ -137,3 +138,31 @@ def test_loss_of_the_connected_replica_shows_before_the_agent_reports_it(tmp_pat
     backend.lose("n2")
 
     assert health(backend) == ("FAILED", True)
+
+
+@pytest.mark.parametrize(
+    ("reason", "expected"),
+    [("in progress: copying the database", False), ("copy it by hand", True)],
+)
+def test_blocked_commits_are_planned_only_until_the_replicas_need_an_operator(
+    reason, expected, tmp_path
+):
+    backend = recorded(tmp_path, "synchronous=n2")
+    assert not health(backend)[1]
+
+    for node in ("n2", "n3"):
+        (monitor,) = backend.state().status.of(node, "db").recurring.values()
+        result = OperationResult(
+            operation_id=monitor.operation_id,
+            node=node,
+            instance=monitor.instance,
+            operation="monitor",
+            interval=monitor.interval,
+            outcome=Outcome.DONE,
+            code=ExitCode(190),
+            reason=reason,
+            finished_wall=backend.wall,
+        )
+        backend.commit(Record(results=(result,)))
+
+    assert health(backend)[1] == expected

@@ -3,7 +3,13 @@
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.live_clones import expand_clones
 from clusterd.config.loader import load
-from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
+from clusterd.model.agent import (
+    ALERT,
+    AgentMetadata,
+    AgentName,
+    OperationAdvice,
+    Parameter,
+)
 from clusterd.state.formats import FORMAT
 from tests.unit.node.harness import N1, three
 
@@ -26,7 +32,10 @@ ECHO = AgentMetadata(
     ),
 )
 SWITCH = AgentMetadata(name=AgentName("fence", "", "fence_x"))
-METADATA = {str(each.name): each for each in (ECHO, SWITCH)}
+PAGER = AgentMetadata(
+    name=ALERT, parameters=(Parameter(name="command"), Parameter(name="events"))
+)
+METADATA = {str(each.name): each for each in (ECHO, SWITCH, PAGER)}
 
 
 def loaded(text):

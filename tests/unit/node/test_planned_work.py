@@ -10,6 +10,7 @@ from clusterd.model.drain import SHUTDOWN
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.node.inputs import LeadershipRequested
 from clusterd.safety.timing import DEFAULT
+from clusterd.state.absences import RETURN_LIMIT
 from clusterd.state.command import (
     CleanUp,
     ClearHold,
@@ -20,7 +21,6 @@ from clusterd.state.command import (
     StartMove,
 )
 from clusterd.state.reply import Accepted
-from clusterd.views.planned_work import RETURN_LIMIT
 from tests.unit.node.configured import loaded
 from tests.unit.node.harness import N1, N2, N3, WALL, World
 from tests.unit.node.load_balancers.cluster import configuration

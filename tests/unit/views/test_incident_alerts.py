@@ -5,7 +5,8 @@ import pytest
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import HoldKind
 from clusterd.state.command import Record
-from clusterd.views.alerts.incidents import GATHER, UPDATE_GAP
+from clusterd.views.alerts.incidents import UPDATE_GAP
+from clusterd.views.incident_rules import GATHER
 from clusterd.views.status import status_document
 from tests.unit.views.test_alerts import Cluster, DecidingBackend, _hold, _problem
 

@@ -426,3 +426,27 @@ def test_resource_that_may_run_twice_is_shown_before_the_details(sites, tmp_path
         assert note.xpath(f"following::*[@id='{later}']")
     assert "may run twice" not in text(unaffected)
     assert "may run twice" not in text(load(sites("healthy"), "/"))
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields", "section", "tone"),
+    [
+        ("node-lost", {}, "faults", "bad"),
+        ("node-lost", {"planned_until_wall": 4e9}, "changes", "busy"),
+        ("node-lost", {"planned_until_wall": 1.0}, "faults", "warn"),
+        ("observed", {"severity": "error"}, "faults", "bad"),
+        ("observed", {"severity": "warning"}, "faults", "warn"),
+    ],
+)
+def test_colour_of_an_incident_follows_its_severity(
+    tmp_path, kind, fields, section, tone
+):
+    backend = scenes.healthy()
+    state = backend.replicated
+    event = entry(kind, "the event", backend.wall, node="n2")
+    backend.replicated = replace(state, history=(replace(event, index=1, **fields),))
+
+    with serve_site(backend, tmp_path) as site:
+        page = load(site.client(Role.READ), "/")
+
+    assert page.xpath(f"//ol[@id='recent-{section}']/li/@class") == [tone]

@@ -84,6 +84,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="test the PostgreSQL agent with the programs in this directory",
     )
     parser.addoption(
+        "--planned-seconds",
+        type=float,
+        default=1200.0,
+        metavar="SECONDS",
+        help="the duration of the planned work that must send no alert",
+    )
+    parser.addoption(
         "--haproxy",
         type=Path,
         default=None,

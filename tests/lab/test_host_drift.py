@@ -11,14 +11,17 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.views.incident_rules import GATHER, HOLD
+from clusterd.views.incidents import incidents
 from scripts.lab.rack import NETWORK
 from scripts.lab.storm import schedule
 from scripts.lab.storm.administrator import ACTS, WITH_EVENT, administrator
-from scripts.lab.storm.alerts import ALERT, Alerts
+from scripts.lab.storm.alerts import ALERT, INCIDENT_ALERT, Alerts
 from scripts.lab.storm.commands import apply_step, default_commands
 from scripts.lab.storm.inspection import current_placement
 from scripts.lab.storm.pair import PairRunner
 from scripts.lab.storm.rounds import RoundRunner
+from scripts.lab.storm.schedule import Injection
 from scripts.lab.storm.site import running_site
 from scripts.lab.testbed import wall_now
 from tests.lab.debian import can_install_packages, clusterd_package
@@ -29,7 +32,9 @@ pytestmark = [
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 
-PLANNED_SECONDS = 1200.0
+INTERRUPTIONS = ("slow reboot", "restart", "reboot")
+COMMANDS_PER_INTERRUPTION = 2
+FIRMWARE_SECONDS = 25.0
 SLOW_SERVER = "sh -c 'sleep 5; exec python3 -m http.server 8081'"
 NETWORK_MANAGERS = {
     "NetworkManager": (
@@ -87,17 +92,38 @@ def test_each_act_is_repaired_or_reported_and_cleanup_hides_nothing(package, tmp
         assert kinds.count("repaired") == 2
 
 
+def interrupt(runner, node, kind):
+    """Reboot a node or restart its service, as an administrator would."""
+    site, host = runner.site, runner.site.hosts[node]
+    if kind != "restart":
+        reboot = Injection(fault="reboot", node=node, peer=node, delay=0, duration=None)
+        runner.inject(reboot)()
+        if kind == "slow reboot":  # A lab host boots before it is missed.
+            host.power_off()
+            time.sleep(FIRMWARE_SECONDS)
+            host.power_on()
+    else:
+        report(f"{node}: systemctl restart clusterd")
+        site.impaired.add(node)
+        host.run("systemctl", "restart", "clusterd", timeout=120.0)
+        site.impaired.discard(node)
+    runner.await_recovery(f"after the return of {node}", hold=1.0)
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("pair", ["", "storage"])
-def test_planned_work_sends_no_alert_of_a_problem(package, tmp_path, pair):
+def test_planned_work_sends_no_alert_of_a_problem(package, tmp_path, pair, request):
     with storm_site(tmp_path, package, pair) as site:
         runner = (PairRunner if pair else RoundRunner)(site, 90.0, report)
         runner.await_recovery("in the new cluster")
-        alerts, end = Alerts(site.rack.shared), time.monotonic() + PLANNED_SECONDS
-        runner.run_step(
-            apply_step(site.committed(), {"config/resources/pager": ALERT}), "n1"
-        )
+        alerts, began = Alerts(site.rack.shared), wall_now()
+        on_call = Alerts(site.rack.shared, "incidents")
+        end = time.monotonic() + request.config.getoption("--planned-seconds")
+        added = {"config/resources/pager": ALERT}
+        added["config/resources/on-call"] = INCIDENT_ALERT
+        runner.run_step(apply_step(site.committed(), added), "n1")
         commands = itertools.cycle(default_commands(has_postgres=False))
+        interruptions = itertools.cycle(itertools.product(site.hosts, INTERRUPTIONS))
         for number, command in enumerate(commands):
             if time.monotonic() > end:
                 break
@@ -106,10 +132,19 @@ def test_planned_work_sends_no_alert_of_a_problem(package, tmp_path, pair):
                 1, number, current_placement(site), *choices, nodes=tuple(site.hosts)
             )
             runner.run(replace(plan, injections=()), f"v{number}")
+            if number % COMMANDS_PER_INTERRUPTION == 0:
+                interrupt(runner, *next(interruptions))
             report(f"{command}: {len(alerts.of_kind('problem', 'failover'))} alerts")
+        time.sleep(HOLD + GATHER + 5.0)  # An incident's message is due after these.
+        site.ctl("alert test on-call")
 
+        entries = site.read("history", since_wall=began, limit=500)["entries"]
+        report(site.ctl("history --limit 500"))
         assert alerts.of_kind("coordinator", "configured") != []
+        assert [each["text"] for each in on_call.of_kind("problem", "resolved")] == []
+        assert len(on_call.of_kind("test")) == 1
         assert [each["text"] for each in alerts.of_kind("problem", "failover")] == []
+        assert [e["what"] for e in incidents(entries) if e["severity"]] == []
 
 
 def with_packages(directory, package, *names):

@@ -1,4 +1,4 @@
-"""An `Alert` with its defaults, whose command appends to a file of all hosts."""
+"""`Alert` resources whose commands append to files that all hosts share."""
 
 import json
 from collections import Counter
@@ -11,13 +11,21 @@ ALERT = {
     "agent": "clusterd:Alert",
     "params": {"command": "sh -c 'echo \"$(cat)\" >>/lab/alerts'"},
 }
+"""With the default `events`."""
+INCIDENT_ALERT = {
+    "agent": "clusterd:Alert",
+    "params": {
+        "command": "sh -c 'echo \"$(cat)\" >>/lab/incidents'",
+        "events": "incidents",
+    },
+}
 
 
 class Alerts:
     """The alerts that have arrived since this object was created."""
 
-    def __init__(self, shared: Path) -> None:
-        self._file = shared / "alerts"
+    def __init__(self, shared: Path, name: str = "alerts") -> None:
+        self._file = shared / name
         self._file.touch()
         self._offset = self._file.stat().st_size
 

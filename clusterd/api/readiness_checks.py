@@ -20,7 +20,7 @@ from clusterd.model.user import Role
 from clusterd.state.bans import Bans
 from clusterd.state.documents import HealthCheckDocument
 from clusterd.state.hosts import hosts_of
-from clusterd.state.name_lists import abbreviate
+from clusterd.state.name_lists import abbreviate, with_node
 from clusterd.state.readiness import (
     ENDPOINTS_MAX,
     NOT_INSTALLED,
@@ -37,7 +37,7 @@ from clusterd.state.readiness import (
 from clusterd.state.replicated import Replicated
 from clusterd.state.unready import unready_standbys
 from clusterd.views.health import Finding, check_documents
-from clusterd.views.node_needs import program_needs
+from clusterd.views.node_needs import new_subnet_needs, program_needs
 from clusterd.views.readiness import MANAGER_HINT, port_hint, port_text, program_text
 from clusterd.wire.peer_calls import READINESS
 
@@ -45,6 +45,7 @@ REMOTES_MAX = 32
 """Remote members that are asked about a configuration; `cluster health` asks all."""
 _TIME_SHARE = 0.5
 _PROGRAM_HINT = "correct that, or ban the resource from those nodes"
+_SUBNET_HINT = "correct the address; if it is routed to the nodes, set `nic`"
 _UNCHECKED_HINT = (
     "to check on the node itself: clusterctl agent validate AGENT NAME=VALUE..."
     " --level 10"
@@ -93,8 +94,9 @@ class _Survey:
             allowed = [each for each in hosts if not bans.covers(each)]
             for each in primitives_of(top):
                 addresses |= {ip for ip, _ in managed_addresses(configuration, each)}
+                subnets = new_subnet_needs(state, old, top, each)
                 for node, needs in program_needs(state, top, each, allowed):
-                    for parameter, program in needs:
+                    for parameter, program in (*needs, *subnets):
                         users = self._users[node].setdefault(program, [])
                         users.append((each.name, parameter))
             await asyncio.sleep(0)  # Let heartbeats through.
@@ -134,7 +136,9 @@ class _Survey:
         for (program, users), cause in zip(programs, report.problems, strict=False):
             for resource, parameter in users if cause else ():
                 text = program_text(resource, parameter, program)
-                yield _Problem("programs", text, cause, _PROGRAM_HINT, resource)
+                is_subnet = program.kind is ProgramKind.SUBNET
+                hint = _SUBNET_HINT if is_subnet else _PROGRAM_HINT
+                yield _Problem("programs", text, cause, hint, resource)
         for each in report.managers:
             yield _Problem("managers", each, "", MANAGER_HINT)
         ports = listener_ports(self._state.configuration)
@@ -164,17 +168,34 @@ async def warn_unready_nodes(
         survey.ask(context, nodes, state.configuration),
         validate_changes(context, changed, state.configuration, [*nodes, *absent]),
     )
-    problems = survey.problems()
+    problems = _without_weaker_advice(survey.problems(), results)
     explained = {(e.resource, node) for e, found in problems.items() for node in found}
     unexplained = {key: results[key] for key in sorted(results.keys() - explained)}
     for problem, node in _validation_problems(unexplained):
         problems.setdefault(problem, []).append(node)
     for problem, affected in problems.items():
-        message = problem.describe(affected)
+        message, hint = problem.describe(affected), with_node(problem.hint, affected)
         loaded = add_diagnostics(
-            loaded, text, file, Code.UNREADY, [message], problem.hint, Severity.WARNING
+            loaded, text, file, Code.UNREADY, [message], hint, Severity.WARNING
         )
     return loaded
+
+
+def _without_weaker_advice(
+    problems: Mapping[_Problem, list[NodeName]],
+    results: Mapping[tuple[ResourceName, NodeName], ValidationResult],
+) -> dict[_Problem, list[NodeName]]:
+    """Leave out the advice on subnets where the agent says that it cannot start."""
+    refused = {key for key, each in results.items() if each.is_finished and each.reason}
+    kept = {
+        problem: [
+            node
+            for node in nodes
+            if problem.hint != _SUBNET_HINT or (problem.resource, node) not in refused
+        ]
+        for problem, nodes in problems.items()
+    }
+    return {problem: nodes for problem, nodes in kept.items() if nodes}
 
 
 def _validation_problems(

@@ -58,6 +58,8 @@ class ProgramKind(Enum):
     UNIT = "unit"
     USER = "user"
     INTERFACE = "interface"
+    SUBNET = "subnet"
+    """The name is an IP address, which one of the node's subnets must contain."""
 
 
 @dataclass(frozen=True, slots=True)

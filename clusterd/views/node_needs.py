@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 
 from clusterd.model.configuration import Configuration
+from clusterd.model.format_changes import SUBNET_CHECK_FORMAT
 from clusterd.model.inheritance import ancestry, possible_params
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
@@ -64,6 +65,26 @@ def program_needs(
                 e for e in needs if is_first or e[1].kind is not ProgramKind.INTERFACE
             ]
         yield node, found
+
+
+def new_subnet_needs(
+    state: Replicated, old: Configuration, top: Resource, primitive: Primitive
+) -> list[tuple[str, Program]]:
+    """Return the address of a new or changed `VIP` that relies on a node's subnet.
+
+    Without one, the agent starts it as a host address on the default route's interface.
+    """
+    configuration, before = state.configuration, old.primitive(primitive.name)
+    is_vip = (primitive.agent.provider, primitive.agent.type) == ("clusterd", "VIP")
+    if not is_vip or state.format < SUBNET_CHECK_FORMAT:
+        return []
+    params, *others = possible_params(configuration, primitive)
+    is_placed = not params.keys().isdisjoint(("nic", "prefix", "netns", "vrf"))
+    is_known = before is not None and [*possible_params(old, before)] == [params]
+    if others or is_placed or is_known or "ip" not in params:
+        return []
+    is_first = starts_first(configuration, top, primitive)
+    return [("ip", Program(ProgramKind.SUBNET, params["ip"]))] * is_first
 
 
 def validation_of(

@@ -17,6 +17,8 @@ def program_text(resource: str, parameter: str, program: Program) -> str:
     """Return the statement that a program is unusable, without the nodes."""
     if program.kind in (ProgramKind.USER, ProgramKind.INTERFACE):
         return f"resource `{resource}`: its `{parameter}` cannot be used"
+    if program.kind is ProgramKind.SUBNET:
+        return f"resource `{resource}`: clients may not reach its `{parameter}`"
     what = "agent" if program.kind is ProgramKind.AGENT else "the program in"
     what = "the unit in" if program.kind is ProgramKind.UNIT else what
     return f"resource `{resource}`: {what} `{parameter or program.name}` cannot be run"

@@ -186,6 +186,31 @@ def test_validate_and_health_name_each_unready_node(cluster, nodes):
         assert health(cluster, name) == [text]
 
 
+def test_address_that_only_the_default_route_matches_is_a_warning(cluster, nodes):
+    def preview():
+        words = [
+            "resource",
+            "create",
+            "ip2",
+            "clusterd:VIP",
+            "ip=198.51.100.7",
+            "--dry-run",
+        ]
+        done = cluster.ctl(nodes[0], *words, check=False)
+        return " ".join((done.stdout + done.stderr).split())
+
+    without_route = preview()
+    for node in nodes:
+        node.run(["ip", "route", "add", "default", "via", cluster.lab.client.address])
+    with_route = preview()
+    for node in nodes:
+        node.run(["ip", "route", "del", "default"])
+
+    assert "no interface matches 198.51.100.7" in without_route
+    assert "subnets" not in without_route
+    assert "n1, n2, n3: 198.51.100.7 is in none of the node's subnets" in with_route
+
+
 def test_status_names_closed_ports_until_they_are_open(cluster, nodes):
     first, second, third = nodes
     set_rules(first, f"ip daddr {VIP} tcp dport 80 drop")

@@ -5,8 +5,9 @@ import os
 import pwd
 import socket
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
+from ipaddress import ip_address
 from typing import TypeVar
 
 from clusterd.daemon.engine.base import AnyEngine
@@ -19,6 +20,7 @@ from clusterd.host.secret_files import SecretUnavailableError, read_secret
 from clusterd.host.tool_directory import repair_tool_directory
 from clusterd.model.agent import AgentName
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.netlink.addresses import AddressManager
 from clusterd.state.readiness import (
     ENDPOINTS_MAX,
     NOT_INSTALLED,
@@ -112,6 +114,8 @@ class ReadinessTester:
             return program_problem(program.name, search, mounts)
         if program.kind in (ProgramKind.USER, ProgramKind.INTERFACE):
             return _absence(program)
+        if program.kind is ProgramKind.SUBNET:
+            return _subnet_problem(program.name)
         is_unit = program.kind is ProgramKind.UNIT
         agent = AgentName.parse(f"systemd:{program.name}" if is_unit else program.name)
         if agent.script_path:
@@ -135,6 +139,17 @@ def _absence(needed: Program) -> str:
     except (OSError, KeyError, ValueError):
         return f"{needed.kind.value} {needed.name} does not exist"
     return ""
+
+
+def _subnet_problem(text: str) -> str:
+    try:
+        ip = str(ip_address(text.partition("/")[0]))
+        with closing(AddressManager()) as manager:
+            own = [each.address for each in manager.all()]
+    except (OSError, ValueError):  # The agent's validation reports a bad address.
+        return ""
+    is_covered = "/" in text or any(each.covers(ip) for each in own)
+    return "" if is_covered else f"{ip} is in none of the node's subnets"
 
 
 async def watch_tools(engine: AnyEngine, paths: Paths) -> None:

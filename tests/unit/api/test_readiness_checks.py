@@ -1,8 +1,11 @@
 """Which node is asked about which program, and who learns the result."""
 
+from dataclasses import replace
+
 import pytest
 
 from clusterd.model.user import Role
+from clusterd.state.formats import FORMAT
 from clusterd.state.readiness import (
     VALIDATIONS_MAX,
     ProgramKind,
@@ -200,3 +203,24 @@ def test_nodes_that_gave_no_result_are_named_once_for_all_resources(served):
         " validate resources",
         "could not check whether `a`, `b` can start on n3: the node is not online",
     ]
+
+
+@pytest.mark.parametrize(
+    ("more", "log_format", "is_warned"),
+    [("", FORMAT, True), (", nic: eth0", FORMAT, False), ("", FORMAT - 1, False)],
+)
+def test_new_address_outside_the_subnets_is_a_warning(
+    served, more, log_format, is_warned
+):
+    params = f"{{ip: 198.51.100.7{more}}}"
+    text = f"resources: {{ip2: {{agent: clusterd:VIP, params: {params}}}}}"
+    served.backend.replicated = replace(served.backend.replicated, format=log_format)
+    served.backend.readiness = lambda _, query: Readiness(
+        problems=tuple("no" * (e.kind is ProgramKind.SUBNET) for e in query.programs)
+    )
+
+    first = messages(ask(served, "config-apply", text=text))
+    second = messages(ask(served, "config-validate", text=text))
+
+    warning = "resource `ip2`: clients may not reach its `ip` on n1, n2, n3: no"
+    assert (first, second) == ([warning] * is_warned, [])

@@ -35,6 +35,30 @@ mc_enable 0x20
 """
 
 
+def prepare_simulator(
+    directory: Path, name: str, address: str, number: int
+) -> list[str]:
+    """Create `directory` with the files of a BMC; return the command that runs it."""
+    directory.mkdir()
+    (directory / "requests").touch()
+    (directory / "power").write_text("1")
+    lan, commands = directory / "lan.conf", directory / "commands"
+    lan.write_text(
+        _LAN.format(
+            name=name,
+            address=address,
+            number=number,
+            chassis=CHASSIS,
+            directory=directory,
+            user=USER,
+            password=PASSWORD,
+        )
+    )
+    commands.write_text(_COMMANDS)
+    words = (SIMULATOR, "-n", "-c", lan, "-f", commands, "-s", directory)
+    return [str(each) for each in words]
+
+
 class Bmc:
     """The BMC of one node; `on_switched` gets "off" or "on" after each change."""
 
@@ -84,26 +108,10 @@ class Bmc:
         self._thread.join()
 
     def _start_simulator(self) -> None:
-        directory = self._directory
-        directory.mkdir()
-        (directory / "requests").touch()
-        (directory / "power").write_text("1")
-        lan, commands = directory / "lan.conf", directory / "commands"
-        lan.write_text(
-            _LAN.format(
-                name=self._node.name,
-                address=self.address,
-                number=self._node.number,
-                chassis=CHASSIS,
-                directory=directory,
-                user=USER,
-                password=PASSWORD,
-            )
-        )
-        commands.write_text(_COMMANDS)
+        node = self._node
+        words = prepare_simulator(self._directory, node.name, self.address, node.number)
         self.set_reachable(is_reachable=True)
-        words = (SIMULATOR, "-n", "-c", lan, "-f", commands, "-s", directory)
-        self._client.spawn([str(each) for each in words], directory / "log")
+        self._client.spawn(words, self._directory / "log")
 
     def _serve(self) -> None:
         with (self._directory / "requests").open() as requests:

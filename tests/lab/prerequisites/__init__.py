@@ -1,0 +1,1 @@
+"""Break what the how-tos tell the user to provide; see README.md."""

@@ -37,7 +37,11 @@ _SHORTEST_WARNING = 3 * 86_400.0
 _REPORTED_MAX = 500
 _LAST_WALL = 253_402_300_799.0
 """The end of the year 9999, and of what `datetime` can represent."""
-_FILE_PARAMETERS = {"ca_file": "ca", "client_cert": "certificate"}
+_FILE_PARAMETERS = {
+    "ca_file": "ca",
+    "client_cert": "certificate",
+    "server_cert": "certificate",
+}
 """The parameters of the built-in agents that name a PEM file, with its kind."""
 _NOUNS = {
     "certificate": "certificate",

@@ -255,6 +255,14 @@ def test_invalid_parameters_are_named_in_the_reason(
     assert all(says in outcome.reason for outcome in outcomes)
 
 
+@pytest.mark.parametrize("name", ["ca_file", "client_cert", "server_cert"])
+def test_node_check_names_a_missing_tls_file(name: str, service: Resource) -> None:
+    secure = service.having(url="https://127.0.0.1/", **{name: "/nowhere.pem"})
+
+    assert secure.run("validate-all").code == 0
+    assert "`/nowhere.pem` not found" in secure.run("validate-all", level=10).reason
+
+
 def test_malformed_optional_parameter_does_not_prevent_stop(service: Resource) -> None:
     service.run("start")
 

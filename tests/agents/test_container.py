@@ -180,6 +180,19 @@ def test_missing_image_is_not_installed(container: Resource) -> None:
     assert wrong.run("start", timeout=60).code == 6
 
 
+def test_node_check_names_what_a_start_would_lack(container: Resource) -> None:
+    def reason(**changes: str) -> str:
+        return container.having(**changes).run("validate-all", level=10).reason
+
+    assert reason() == ""
+    assert "`localhost/nothing` is not on this node" in reason(
+        image="localhost/nothing"
+    )
+    assert reason(image="registry.example/web") == ""
+    assert "directory `/nowhere` not found" in reason(volumes="/nowhere:/data:ro")
+    assert reason(volumes="/nowhere:/data:ro,mkdir") == ""
+
+
 def test_image_health_check_runs_at_level_10(container: Resource) -> None:
     options = f"{LIMITS} --health-cmd 'test -e /well'"
     checked = container.having(

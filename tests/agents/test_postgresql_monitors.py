@@ -335,3 +335,15 @@ def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(bindir):
         assert {code for code, _ in seen} <= {0, 8, 190, 191}, seen
         assert not any(NOT_SERVING in reason for _, reason in seen), seen
         assert int(site.sql("n1", "SELECT count(*) FROM pgbench_history")) > 100
+
+
+def test_node_check_names_a_database_that_cannot_be_set_aside(bindir):
+    with postgresql_site(bindir) as site:
+        site.create("n2")
+        assert site.run("n2", "validate-all", level=10).code == 0
+
+        for node in ("n1", "n2"):
+            (site.data(node) / "pg_tblspc/1").symlink_to(site.directory)
+
+        assert site.run("n1", "validate-all", level=10).code == 0
+        assert "cannot be renamed" in site.run("n2", "validate-all", level=10).reason

@@ -355,6 +355,7 @@ def test_missing_carrier_is_a_failure(
 
     assert (monitored.code, tolerated.code, started.code) == (1, 0, 1)
     assert "no carrier" in monitored.reason
+    assert "no carrier" in resource.run("validate-all", level=10).reason
 
 
 def test_address_on_another_interface_is_a_failure(

@@ -220,20 +220,29 @@ class Engine:
             log_warning(str(error))
 
 
+def check_volume(text: str) -> None:
+    """Raise BadArguments if a volume's directory is missing, and a start creates none.
+
+    Docker would create it, hiding that a disk is not mounted.
+    """
+    source, *rest = text.split(":")
+    if source.startswith("/") and "mkdir" not in "".join(rest[1:2]).split(","):
+        try:
+            check_path(source)
+        except (FileNotFoundError, NotADirectoryError):
+            raise BadArguments(f"directory `{source}` not found") from None
+
+
 def prepare_volume(text: str) -> str:
     """Check a volume's source; return `SOURCE:TARGET:OPTIONS` for the engine.
 
-    The option `mkdir` creates the directory. Otherwise a missing one raises
-    BadArguments: Docker would create it, hiding that a disk is not mounted.
+    The option `mkdir` creates the directory. Raises BadArguments.
     """
     source, *rest = text.split(":")
     options = rest[1].split(",") if len(rest) > 1 else []
     if "mkdir" in options:
         options.remove("mkdir")
         make_directories(source)
-    if source.startswith("/"):
-        try:
-            check_path(source)
-        except (FileNotFoundError, NotADirectoryError):
-            raise BadArguments(f"directory `{source}` not found") from None
-    return ":".join([source, *rest[:1], *([",".join(options)] if options else [])])
+    volume = ":".join([source, *rest[:1], *([",".join(options)] if options else [])])
+    check_volume(volume)
+    return volume

@@ -61,6 +61,7 @@ _CHECKPOINT_SECONDS = 3600.0
 _COPIES_MAX = 3
 _DISCARD = "clusterd.discard"
 """A file by which the operator allows a rewind of commits that may be acknowledged."""
+_SPREAD = "it has tablespaces or a separate WAL directory"
 _SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 
 
@@ -220,6 +221,30 @@ def require_mounted(data: Path) -> None:
             raise Failed(f"{each} is in /etc/fstab, but is not mounted")
 
 
+def require_replaceable(files: Installation) -> None:
+    """Raise Failed if a database that the agent has never run cannot be set aside.
+
+    A replica or a backup may belong to the primary's database, and then stays in place.
+    """
+    if not files.has_database or is_backup(files):
+        return
+    if files.has(MANAGED) or files.has(STANDBY):
+        return
+    mount_points = {each.directory for each in all_mounts()}
+    if _is_spread(files):
+        obstacle = _SPREAD
+    elif files.datadir in mount_points:
+        obstacle = "it is a mount point"
+    elif not os.access(files.data.parent, os.W_OK):
+        obstacle = f"{files.data.parent} is not writable"
+    else:
+        return
+    raise Failed(
+        f"{files.data} has a database, and cannot be renamed before the primary's is"
+        f" copied: {obstacle}; move its contents away"
+    )
+
+
 def _is_spread(files: Installation) -> bool:
     wal = files.data / "pg_wal"
     return wal.is_symlink() or wal.is_mount() or any(files.data.glob("pg_tblspc/*"))
@@ -244,7 +269,7 @@ def _keep(instance: Instance, record: Record) -> None:
     files, lineage = instance.files, Lineage.parse(record.data)
     name = f"{files.data.name}.{time.strftime('%Y%m%dT%H%M%S')}"
     if _is_spread(files):
-        obstacle = "it has tablespaces or a separate WAL directory"
+        obstacle = _SPREAD
     elif not _has_room_for_both(instance, record.primary):
         obstacle = "there is no room for a copy beside it"
     else:

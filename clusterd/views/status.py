@@ -232,6 +232,8 @@ def _with_outages(
             return not down.isdisjoint(entry.get("resources", [entry["what"]]))
         if kind in ("resource-commits-blocked", "pool-unavailable"):
             return "requested" not in entry
+        if kind == "host-port-closed":
+            return entry["severity"] == "error"
         return is_outage(entry) or is_expiry_outage(state, entry)
 
     return [

@@ -133,3 +133,14 @@ def test_lb_show_has_a_closed_port_of_the_node_with_the_address(run, node, state
     _, shown = run(backend, "lb show web")
     assert shown.startswith(f"web {state} 192.0.2.10 on n1")
     assert ("port 80 is closed" in shown) == (state == "degraded")
+
+
+@pytest.mark.parametrize(("holder", "health"), [("n1", "DEGRADED"), ("n2", "FAILED")])
+def test_closed_port_is_an_outage_on_the_node_with_the_address(run, holder, health):
+    backend = cluster(BALANCER)
+    backend.commit(SetHold(hold=Hold(kind=HoldKind.PIN, node=holder, resource="web")))
+    backend.settle()
+
+    report(backend, "n2", Finding("host-port-closed", "web", "port 80 is closed"))
+
+    assert run(backend, "status")[1].split()[1] == health

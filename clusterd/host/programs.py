@@ -46,6 +46,12 @@ def program_problem(
     return ""
 
 
+def file_problem(path: str, mounts: Collection[str] = ()) -> str:
+    """Say if a file or directory does not exist, unless it is below one of `mounts`."""
+    is_there = _is_below(path, mounts) or os.path.exists(path)  # noqa: PTH110  # It never raises.
+    return "" if is_there else f"{path} does not exist"
+
+
 def access_problem(path: str) -> str:
     """Return why the kernel refuses to execute a file, whatever it contains; or ""."""
     try:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 
 from clusterd.model.activity import may_be_active
 from clusterd.model.configuration import Configuration
+from clusterd.model.inheritance import ancestry
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource, primitives_of
 from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Status
@@ -39,9 +40,20 @@ def unready_standbys(state: Replicated) -> list[Unready]:
             continue
         name = ResourceName(finding.what)
         top = state.configuration.top_of(name)
-        if top and (nodes := active_nodes(top, state)) and node not in nodes:
+        if top is None or (state.is_remote(node) and _has_rules(state, top)):
+            continue  # A remote member does not know the parameters that rules set.
+        if (nodes := active_nodes(top, state)) and node not in nodes:
             found.append(Unready(name, node, finding.cause))
     return sorted(found)
+
+
+def _has_rules(state: Replicated, top: Resource) -> bool:
+    return any(
+        rule.params
+        for part in primitives_of(top)
+        for each in ancestry(state.configuration, part)
+        for rule in each.rules
+    )
 
 
 def active_nodes(top: Resource, state: Replicated) -> set[NodeName]:

@@ -116,7 +116,8 @@ def failover_obstacles(
 ) -> Iterator[Obstacle]:
     """Yield an obstacle for each started resource that has one.
 
-    Of clones, only the promoted role of those with one primary fails over.
+    Of clones, the promoted role of those with one primary fails over, and so does a
+    single instance, such as that of a bundle with one replica.
 
     A resource that the operator has confined to its node (by bans, pins, standby or a
     one-node cluster) has none, except a primary that is left without a replica.
@@ -146,7 +147,8 @@ def failover_obstacles(
     reported = {each.resource for each in of_clones}
     has_primaries = bool(state.status.promotions)
     for resource, document, needs_fencing in found:
-        if isinstance(resource, Clone) or document["state"] != "started":
+        is_clone = isinstance(resource, Clone)
+        if document["state"] != "started" or not _runs_once(resource):
             continue
         if not document["expected"] or not (
             has_errors or needs_fencing or has_primaries
@@ -160,8 +162,14 @@ def failover_obstacles(
         ):
             hint = f"clusterctl explain {name}"
             yield Obstacle(resource=name, cause=cause, hint=hint)
-        elif targets and needs_fencing:
+        elif targets and needs_fencing and not is_clone:
             yield Obstacle(resource=name, cause=NEEDS_FENCING, hint=_FENCING_HINT)
+
+
+def _runs_once(resource: Resource) -> bool:
+    if isinstance(resource, Clone):
+        return resource.maximum == 1 and not resource.promotable
+    return True
 
 
 def _of_clone(

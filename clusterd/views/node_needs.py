@@ -11,6 +11,7 @@ from itertools import takewhile
 from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import SUBNET_CHECK_FORMAT
 from clusterd.model.inheritance import ancestry, possible_params
+from clusterd.model.managed_file import FileNeeds
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
     Bundle,
@@ -32,11 +33,13 @@ from clusterd.state.readiness import (
 from clusterd.state.replicated import Replicated
 from clusterd.views.relations import prerequisites, starts_first
 
-_VALIDATED = ("ApiService", "HAProxy", "NovaRecovery", "Process", "VIP")
+_VALIDATED = ("ApiService", "Container", "HAProxy", "NovaRecovery", "Process", "VIP")
 """The shipped agents of single resources whose level 10 checks more than programs."""
+_NEED_ONLY_FILES = ("ApiService", "Container", "HAProxy", "Process")
+"""The agents whose level 10 does not depend on an address that starts earlier."""
 _CREATE_NO_FILES = frozenset({"Check", "Dummy", "IPaddr", "IPaddr2", "Ping", "VIP"})
-_INSTALLED = ("/bin/", "/etc/", "/sbin/", "/usr/")
-"""Programs in these directories are not expected to come from another resource."""
+INSTALLED = ("/bin/", "/etc/", "/sbin/", "/usr/")
+"""Files in these directories are not expected to come from another resource."""
 _FALSE = ("", "0", "false", "no", "off")
 
 
@@ -47,6 +50,10 @@ class Needs:
     resource: ResourceName
     programs: tuple[Program, ...]
     secrets: tuple[str, ...]
+    files: tuple[str, ...]
+    """The paths of its managed files."""
+    is_independent: bool
+    """No resource that starts earlier might create a user or a file."""
     validation: Validation | None
 
 
@@ -102,7 +109,7 @@ def validation_of(
     )
     # Another resource may first have to provide a file, an interface or a route.
     is_independent = starts_first(configuration, top, primitive) or (
-        primitive.agent.type == "HAProxy"
+        primitive.agent.type in _NEED_ONLY_FILES
         and _earlier_agents(configuration, top, primitive) <= _CREATE_NO_FILES
     )
     return Validation(
@@ -135,21 +142,29 @@ def _needs(
     if any(each.get("ignore_errors", "").lower() not in _FALSE for each in variants):
         programs = [each for each in programs if each.kind is ProgramKind.AGENT]
     # The test of a program already allows for the mount points.
-    if (
-        _earlier_agents(configuration, top, primitive)
-        - _CREATE_NO_FILES
-        - {"Filesystem"}
-    ):
+    earlier = _earlier_agents(configuration, top, primitive)
+    is_independent = earlier <= {*_CREATE_NO_FILES, "Filesystem"}
+    if not is_independent:
         programs = [each for each in programs if not _may_be_provided(each)]
     is_validated = agent.provider == "clusterd" and agent.type in _VALIDATED
     validation = None
-    if is_validated and not isinstance(top, Clone):
+    # A bundle has become a clone, which often runs on fewer nodes than it may.
+    if is_validated and (agent.type == "Container" or not isinstance(top, Clone)):
         validation = validation_of(state, top, primitive, node)
     secrets = set.intersection(*(set(secret_references(each)) for each in variants))
+    names = [each.name for each in ancestry(configuration, primitive)]
+    uses = [FileNeeds.of(names, str(agent), each) for each in variants]
+    files = (
+        file.name
+        for file in state.files
+        if file.name.startswith("/") and all(each.includes(file) for each in uses)
+    )
     return Needs(
         resource=primitive.name,
         programs=tuple(programs),
         secrets=tuple(sorted(secrets)),
+        files=tuple(files),
+        is_independent=is_independent,
         validation=validation if validation and validation.checks_node else None,
     )
 
@@ -159,7 +174,7 @@ def _may_be_provided(program: Program) -> bool:
     if program.kind is not ProgramKind.COMMAND:
         return program.kind is ProgramKind.USER
     if "/" in program.name:
-        return not program.name.startswith(_INSTALLED)
+        return not program.name.startswith(INSTALLED)
     return bool(program.search)
 
 

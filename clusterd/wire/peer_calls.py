@@ -362,7 +362,7 @@ RETEST = PeerCall(
     request=_json(tuple[str, ...]),
     response=_json(tuple[str, ...]),
     on_full=Callers.FULL,
-    on_remote=Callers.NOBODY,
+    on_remote=Callers.FULL,
     needs_leader=False,
     timeout=3.0,
 )

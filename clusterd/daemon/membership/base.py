@@ -92,10 +92,10 @@ class Membership(ABC, Generic[E_co]):
         self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
         if not engine.identity.is_witness:
             self._spawn(watch_tools(engine, paths))
+            self._spawn(self._readiness.run(partial(_is_connected, engine)))
             if not engine.identity.is_remote:
                 self._spawn(self._ports.run())
                 self._spawn(watch_service_certificates(engine, paths.secrets))
-                self._spawn(self._readiness.run(partial(_is_connected, engine)))
 
     @abstractmethod
     async def stop(self) -> None:

@@ -4,7 +4,7 @@ import asyncio
 import os
 import pwd
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, suppress
 from dataclasses import replace
 from ipaddress import ip_address
@@ -15,9 +15,10 @@ from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.port_tests import PortTester
 from clusterd.host.agent_files import find_agent, is_init_script, uses_sdk
 from clusterd.host.other_software import active_firewall, competing_managers
-from clusterd.host.programs import access_problem, program_problem
+from clusterd.host.programs import access_problem, file_problem, program_problem
 from clusterd.host.secret_files import SecretUnavailableError, read_secret
 from clusterd.host.tool_directory import repair_tool_directory
+from clusterd.host.unit_needs import unit_needs
 from clusterd.model.agent import AgentName
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.netlink.addresses import AddressManager
@@ -29,7 +30,7 @@ from clusterd.state.readiness import (
     Readiness,
     ReadinessQuery,
 )
-from clusterd.views.node_needs import Needs
+from clusterd.views.node_needs import INSTALLED, Needs
 from clusterd.views.readiness import tools_finding
 from clusterd.wire.peer_calls import GRACE, READINESS, Failure
 
@@ -67,7 +68,7 @@ class ReadinessTester:
     async def missing(
         self, needs: Sequence[Needs], mounts: tuple[str, ...]
     ) -> dict[ResourceName, str]:
-        """Return the first unusable program or secret of each primitive with one."""
+        """Return the first unusable program, file or secret of each primitive."""
         return await self._read(lambda: self._missing(needs, mounts))
 
     async def _read(self, read: Callable[[], T]) -> T:
@@ -89,6 +90,8 @@ class ReadinessTester:
                 else problems[program]
                 for program in each.programs
             ]
+            causes += _unit_problems(each, mounts)
+            causes += (file_problem(path, mounts) for path in each.files)
             causes += map(self._secret_problem, each.secrets)
             if cause := next(filter(None, causes), ""):
                 found[each.resource] = cause
@@ -128,6 +131,23 @@ class ReadinessTester:
         if uses_sdk(file):  # The runner ignores its `#!` line.
             return access_problem(str(file))
         return program_problem(str(file), "", mounts)
+
+
+def _unit_problems(needs: Needs, mounts: tuple[str, ...]) -> Iterator[str]:
+    """Test what the resource's systemd unit names; yield "" for what is there.
+
+    Paths outside `INSTALLED` are left out, because another unit may provide them.
+    """
+    for program in needs.programs:
+        standard, _, name = program.name.rpartition(":")
+        if program.kind is ProgramKind.UNIT or standard in ("systemd", "service"):
+            found = unit_needs(name)
+            programs = (each for each in found.programs if each.startswith(INSTALLED))
+            yield from (program_problem(each, "", mounts) for each in programs)
+            files = (each for each in found.files if each.startswith(INSTALLED))
+            yield from (file_problem(each, mounts) for each in files)
+            for user in found.users if needs.is_independent else ():
+                yield _absence(Program(ProgramKind.USER, user))
 
 
 def _absence(needed: Program) -> str:

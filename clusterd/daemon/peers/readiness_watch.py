@@ -108,7 +108,8 @@ class ReadinessWatch:
         return tuple(each for each in names if each in (self._failed or ()))
 
     async def _update_needs(self, state: Replicated) -> None:
-        inputs = (state.configuration, state.status.holds, state.status.attributes)
+        status = state.status
+        inputs = (state.configuration, state.files, status.holds, status.attributes)
         if self._inputs and all(
             a is b for a, b in zip(inputs, self._inputs, strict=True)
         ):

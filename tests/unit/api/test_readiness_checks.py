@@ -171,7 +171,8 @@ def test_node_is_not_checked_for_what_an_earlier_resource_may_provide(served):
 resources:
   vip: {agent: clusterd:VIP, params: {ip: 192.0.2.9}}
   app: {agent: clusterd:Process, params: {command: sleep 9}}
-groups: {site: {members: [vip, app]}}
+  late: {agent: clusterd:Process, params: {command: sleep 9}}
+groups: {site: {members: [vip, app, late]}}
 """
     asked = record_validations(served)
 
@@ -179,7 +180,8 @@ groups: {site: {members: [vip, app]}}
 
     assert {k: v.checks_node for k, v in asked["n1"].items()} == {
         "vip": True,
-        "app": False,
+        "app": True,
+        "late": False,
     }
 
 

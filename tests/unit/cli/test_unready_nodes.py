@@ -87,6 +87,15 @@ def test_status_has_no_failover_while_no_standby_is_ready(site, affected):
     assert site.problems() == {}
 
 
+@pytest.mark.parametrize(
+    "site", ["clones: {one: {resource: nginx, max: 1}}"], indirect=True
+)
+def test_clone_with_one_instance_needs_a_ready_standby(site):
+    site.report(site.standbys)
+
+    assert site.problems()["one"][0] == "no-failover"
+
+
 def test_health_names_a_single_unready_standby(site):
     site.report(site.standbys[:1])
 

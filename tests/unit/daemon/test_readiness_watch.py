@@ -13,8 +13,10 @@ from clusterd.daemon.peers.readiness_watch import (
     PASS_INTERVAL,
     ReadinessWatch,
 )
+from clusterd.host import unit_files
 from clusterd.host.agent_files import BUILTIN_AGENT_DIRECTORY
 from clusterd.host.secret_files import write_secret
+from clusterd.model.managed_file import FileVersion, ManagedFile, digest_of
 from clusterd.state.command import SetAttributes
 from clusterd.state.findings import findings_change
 from clusterd.state.readiness import ValidationResult
@@ -170,3 +172,53 @@ def test_running_resource_is_not_validated(tmp_path):
     node.after(3)
 
     assert (node.backend.running, node.validated) == ({("n2", "vip")}, [])
+
+
+@pytest.mark.parametrize(
+    ("unit", "drop_in", "cause"),
+    [
+        ("ExecStart=/bin/true\nUser=root\nEnvironmentFile=-/etc/absent", "", ""),
+        ("ExecStart=+/usr/bin/absent -f", "", "/usr/bin/absent does not exist"),
+        ("ExecStartPre=-/usr/bin/absent\nExecStart=/srv/absent", "", ""),
+        ("ExecStart=/usr/bin/absent", "ExecStart=\nExecStart=/bin/true", ""),
+        ("ExecStart=/bin/true \\\n User=absent", "", ""),
+        ("ExecStart=/usr/bin/absent\nRootDirectory=/srv/root", "", ""),
+        ("ExecStart=/bin/true", "User=absent", "user absent does not exist"),
+        ("User=absent\nDynamicUser=yes", "", ""),
+        ("User=app-%i\nEnvironmentFile=/run/absent", "", ""),
+        ("EnvironmentFile=/etc/absent", "", "/etc/absent does not exist"),
+    ],
+)
+def test_what_a_unit_needs_is_tested(tmp_path, monkeypatch, unit, drop_in, cause):
+    node = Standby(tmp_path, {"app": "{agent: systemd:app}"})
+    monkeypatch.setattr(unit_files, "RUNTIME_UNIT_DIRECTORY", tmp_path)
+    monkeypatch.setattr(unit_files, "UNIT_DIRECTORIES", (tmp_path,))
+    (tmp_path / "app.service").write_text(f"[Service]\n{unit}\n")
+    (tmp_path / "app.service.d").mkdir()
+    (tmp_path / "app.service.d/own.conf").write_text(f"[Service]\n{drop_in}\n")
+
+    assert node.after(2).get("app", "") == cause
+
+
+def test_deleted_managed_file_is_reported(tmp_path):
+    node = Standby(tmp_path, {"app": script("/bin/true"), "vip": VIP % 1})
+    node.after(1)
+    path = tmp_path / "app.ini"
+    version = FileVersion(digest=digest_of(b""), size=0, mode=0o644, resources=("app",))
+    file = ManagedFile(name=str(path), revision=1, current=version)
+    node.backend.replicated = replace(node.backend.replicated, files=(file,))
+
+    assert node.after(2) == {"app": f"{path} does not exist"}
+
+    path.touch()
+    assert node.after(1) == {}
+
+
+def test_program_behind_an_address_and_a_bundle_are_validated(tmp_path):
+    process = "{agent: clusterd:Process, params: {command: /bin/true}}"
+    rest = f"{GROUP}\nbundles: {{box: {{image: localhost/box, replicas: 1}}}}"
+    node = Standby(tmp_path, {"first": VIP % 1, "app": process}, rest)
+
+    node.after(3)
+
+    assert set(node.validated) == {"first", "app", "box-container"}

@@ -40,17 +40,27 @@ class Result:
 
 
 class PowerCuts:
-    """Cuts the power once every thread that still has cases is waiting for that."""
+    """Cuts the power once a case needs that, and no other is still in progress."""
 
     def __init__(self, site):
         self._site = site
         self._changed = threading.Condition()
         self._busy, self._waiting = 0, []
 
-    def add_threads(self, count):
+    @contextlib.contextmanager
+    def postponed(self):
+        """Let a pending cut pass, and then keep the next from happening meanwhile."""
         with self._changed:
-            self._busy += count
-            self._changed.notify_all()
+            while self._waiting:
+                assert not self._site.stopping.is_set(), "the run was interrupted"
+                self._changed.wait(1.0)
+            self._busy += 1
+        try:
+            yield
+        finally:
+            with self._changed:
+                self._busy -= 1
+                self._changed.notify_all()
 
     def join(self, trial):
         """Return once the trial's holder has been off, and has booted again."""
@@ -274,7 +284,8 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
             for case in selected:
                 trial = Trial(site, case, steady_after)
                 try:
-                    trial.run(power_cuts)
+                    with power_cuts.postponed():
+                        trial.run(power_cuts)
                 except Exception as error:
                     if not site.stopping.is_set():
                         trial.result.violations.append(f"not completed: {error}")
@@ -286,11 +297,8 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
             for case in selected:
                 if not futures[case.id].done():
                     futures[case.id].set_exception(error)
-        finally:
-            power_cuts.add_threads(-1)
 
     def run_all():
-        power_cuts.add_threads(len(site.services))
         threads = [
             site.threads.submit(
                 run_in_turn, [e for e in cases if e.item.services == (each,)], each
@@ -299,7 +307,6 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
         ]
         for thread in threads:
             thread.result()
-        power_cuts.add_threads(1)
         run_in_turn([each for each in cases if len(each.item.services) > 1])
 
     site.threads.submit(run_all)

@@ -18,7 +18,7 @@ def _ca_key():
 
 
 def _issue(subject, key, extension, days_left):
-    end = datetime.now(UTC) + timedelta(days=days_left)
+    end = datetime.now(UTC) + timedelta(days=days_left)  # noqa: TID251  # Clients use the real clock.
     return (
         x509.CertificateBuilder(_CA_NAME, subject, key.public_key())
         .serial_number(x509.random_serial_number())

@@ -52,6 +52,7 @@ WEB = [
         configuration=(
             "Install and configure it on every node",
             edited("/etc/nginx/nginx.conf", "sed -i '1i no_such_directive;'"),
+            "An error in the configuration file of a systemd service",
         ),
         disabled=(
             "then disable it, because the cluster will start it",
@@ -95,7 +96,11 @@ WEB = [
     *_items(
         ACME,
         "add-remote-members.md",
-        software=("the agents and software of its resources", removed("/opt/acme")),
+        software=(
+            "the agents and software of its resources",
+            removed("/opt/acme"),
+            "A program or file that only a third-party agent or a script needs",
+        ),
     ),
     *_items(
         FRONT,
@@ -170,10 +175,9 @@ WEB = [
     ),
 ]
 
+_PGDATA = "/var/lib/postgresql/15/main"
 _HBA = "/etc/postgresql/15/main/pg_hba.conf"
-_RELOAD_POSTGRES = (
-    "kill -HUP $(head -1 /var/lib/postgresql/15/main/postmaster.pid) || true"
-)
+_RELOAD_POSTGRES = f"kill -HUP $(head -1 {_PGDATA}/postmaster.pid) || true"
 _GALERA_OPTIONS = "/etc/mysql/mariadb.conf.d/90-galera.cnf"
 DATABASES = [
     *_items(
@@ -192,7 +196,9 @@ DATABASES = [
         secret=("Store a password for the replication", lost_secret("postgres")),
         directory=(
             "renames their data directories",
-            _owned_by_root("/var/lib/postgresql/15", "postgres:postgres"),
+            Fault(
+                f"mount --bind {_PGDATA} {_PGDATA}", f"umount --lazy {_PGDATA} || true"
+            ),
         ),
     ),
     *_items(

@@ -1,9 +1,9 @@
-"""With a prerequisite broken, the status is true and the person on call is told once."""
+"""With a prerequisite broken, the status is true and the alerts are few."""
 
 import pytest
 
 from tests.lab.debian import can_install_packages, clusterd_package
-from tests.lab.prerequisites.campaign import start_campaign
+from tests.lab.prerequisites.campaign import STEADY_AFTER, start_campaign
 from tests.lab.prerequisites.items import SITES
 from tests.lab.prerequisites.model import cases_of
 from tests.lab.prerequisites.site import running_site
@@ -16,6 +16,11 @@ pytestmark = [
 ]
 
 RESULTS = ".test-results/prerequisites.jsonl"
+GATE = (
+    "shop-user-standbys",
+    "front-check-command-holder",
+    "weblb-listener-port-holder",
+)
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +38,7 @@ def results(request, package, tmp_path_factory):
     file.parent.mkdir(exist_ok=True)
     directory = tmp_path_factory.mktemp("site")
     with running_site(directory, package, [*services.values()]) as site:
-        yield start_campaign(site, cases, file)
+        yield start_campaign(site, cases, file, request.cls.steady_after)
 
 
 def each_of(cases):
@@ -45,8 +50,21 @@ def check(results, case):
     assert result.violations == [], result
 
 
+class TestGate:
+    """Repairs each fault as soon as its first message has arrived."""
+
+    steady_after = 0.0
+
+    @each_of([each for each in cases_of(SITES["web"]) if each.id in GATE])
+    def test_rules_hold(self, results, case):
+        check(results, case)
+        assert results[case.id].result().outcome == "reported"
+
+
 @pytest.mark.long
 class TestWeb:
+    steady_after = STEADY_AFTER
+
     @each_of(cases_of(SITES["web"]))
     def test_rules_hold(self, results, case):
         check(results, case)
@@ -54,6 +72,8 @@ class TestWeb:
 
 @pytest.mark.long
 class TestDatabases:
+    steady_after = STEADY_AFTER
+
     @each_of(cases_of(SITES["databases"]))
     def test_rules_hold(self, results, case):
         check(results, case)
@@ -61,6 +81,8 @@ class TestDatabases:
 
 @pytest.mark.long
 class TestMachines:
+    steady_after = STEADY_AFTER
+
     @each_of(cases_of(SITES["machines"]))
     def test_rules_hold(self, results, case):
         check(results, case)

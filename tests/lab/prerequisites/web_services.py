@@ -73,7 +73,8 @@ _PORTAL_CONFIG = """\
 pid /run/portal.pid;
 events {}
 http { server { listen 8443 ssl; root /srv/www;
-  ssl_certificate /etc/portal/portal.pem; ssl_certificate_key /etc/portal/portal.pem; } }"""
+  ssl_certificate /etc/portal/portal.pem;
+  ssl_certificate_key /etc/portal/portal.pem; } }"""
 PORTAL = behind_address(
     "portal",
     11,
@@ -84,6 +85,7 @@ PORTAL = behind_address(
             "unit": "portal",
             "url": f"https://{NETWORK}.11:8443/",
             "ca_file": "/etc/portal/ca.pem",
+            "server_cert": "/etc/portal/portal.pem",
         },
     },
     client=partial(_get_securely, f"{NETWORK}.11", 8443),

@@ -35,9 +35,18 @@ from clusterd.views.relations import prerequisites, starts_first
 
 _VALIDATED = ("ApiService", "Container", "HAProxy", "NovaRecovery", "Process", "VIP")
 """The shipped agents of single resources whose level 10 checks more than programs."""
-_NEED_ONLY_FILES = ("ApiService", "Container", "HAProxy", "Process")
-"""The agents whose level 10 does not depend on an address that starts earlier."""
+_CREATE_NO_INTERFACES = frozenset(
+    {"Check", "Dummy", "Filesystem", "HAProxy", "Ping"}
+    | {"Galera", "PostgreSQL", "RabbitMQ", "Redis"}
+)
 _CREATE_NO_FILES = frozenset({"Check", "Dummy", "IPaddr", "IPaddr2", "Ping", "VIP"})
+_HARMLESS_BEFORE = {
+    "VIP": _CREATE_NO_INTERFACES,
+    **dict.fromkeys(
+        ("ApiService", "Container", "HAProxy", "Process"), _CREATE_NO_FILES
+    ),
+}
+"""For each agent, those whose start provides nothing that its level 10 checks."""
 INSTALLED = ("/bin/", "/etc/", "/sbin/", "/usr/")
 """Files in these directories are not expected to come from another resource."""
 _FALSE = ("", "0", "false", "no", "off")
@@ -64,7 +73,7 @@ def program_needs(
     configuration, found = state.configuration, None
     has_rules = any(each.rules for each in ancestry(configuration, primitive))
     # A resource that starts earlier may create the interface.
-    is_first = starts_first(configuration, top, primitive)
+    is_first = _earlier_agents(configuration, top, primitive) <= _CREATE_NO_INTERFACES
     for node in nodes:
         if found is None or has_rules:
             needs = programs_of(configuration, primitive, node_facts(state, node))
@@ -108,9 +117,9 @@ def validation_of(
         each in value for each in mounts for value in params.values()
     )
     # Another resource may first have to provide a file, an interface or a route.
+    harmless = _HARMLESS_BEFORE.get(primitive.agent.type, frozenset())
     is_independent = starts_first(configuration, top, primitive) or (
-        primitive.agent.type in _NEED_ONLY_FILES
-        and _earlier_agents(configuration, top, primitive) <= _CREATE_NO_FILES
+        bool(harmless) and _earlier_agents(configuration, top, primitive) <= harmless
     )
     return Validation(
         resource=primitive.name,

@@ -182,7 +182,10 @@ def _failover_problems(
         name, text = each.resource, f"{each.resource} cannot fail over"
         found = problem("no-failover", "warning", name, text, each.cause, each.hint)
         top = state.configuration.top_of(ResourceName(name))
-        is_planned = work.adds_node if top is None else work.awaits_replica(top)
+        has_replicas = isinstance(top, Clone) and top.promotable
+        is_planned = (
+            work.adds_node if top is None else has_replicas and work.awaits_replica(top)
+        )
         yield marked(found, is_planned=is_planned and each.cause != NEEDS_FENCING)
 
 

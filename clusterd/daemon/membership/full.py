@@ -16,6 +16,8 @@ from clusterd.daemon.membership.join import JoinHandler
 from clusterd.daemon.membership.leave import leave_cluster, step_down
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.health import possible_secret_references
+from clusterd.daemon.peers.proxy_calls import ProxyCalls
+from clusterd.daemon.peers.standby_proxies import StandbyProxyWatch
 from clusterd.host.secret_files import PREFIX as SECRET_PREFIX
 from clusterd.host.secret_files import SecretUnavailableError, write_secret
 from clusterd.model.names import NodeName
@@ -99,6 +101,12 @@ class FullMembership(Membership[Engine]):
             self._spawn(_discard_keys(engine, paths, self._log))
         else:
             self._spawn(compare_secrets(engine))
+            name, statistics = (
+                engine.identity.name,
+                ProxyCalls(engine, paths).statistics,
+            )
+            watch = StandbyProxyWatch(name, engine.state, engine.findings, statistics)
+            self._spawn(watch.run())
 
     async def stop(self) -> None:
         """Hand over leadership, then stop; open API requests are still answered."""

@@ -105,7 +105,8 @@ class ReadinessWatch:
         validations = [each.validation for each in rejected if each.validation]
         await self._run_validations(validations[:VALIDATIONS_MAX])
         await self._inspect(state)
-        return tuple(each for each in names if each in (self._failed or ()))
+        failed = {e.what for e in self._findings.current if e.kind == UNREADY_KIND}
+        return tuple(e for e in names if e in failed or e in (self._failed or ()))
 
     async def _update_needs(self, state: Replicated) -> None:
         status = state.status

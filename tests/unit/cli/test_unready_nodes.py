@@ -93,7 +93,9 @@ def test_status_has_no_failover_while_no_standby_is_ready(site, affected):
 def test_clone_with_one_instance_needs_a_ready_standby(site):
     site.report(site.standbys)
 
-    assert site.problems()["one"][0] == "no-failover"
+    (found,) = json.loads(site.run("status -o json").stdout)["problems"]
+    assert (found["what"], found["kind"]) == ("one", "no-failover")
+    assert "planned" not in found
 
 
 def test_health_names_a_single_unready_standby(site):

@@ -222,3 +222,16 @@ def test_program_behind_an_address_and_a_bundle_are_validated(tmp_path):
     node.after(3)
 
     assert set(node.validated) == {"first", "app", "box-container"}
+
+
+@pytest.mark.parametrize(
+    ("first", "is_reported"),
+    [("{agent: clusterd:HAProxy}", True), (script("/bin/true"), False)],
+)
+def test_interface_is_tested_unless_an_earlier_resource_may_create_it(
+    tmp_path, first, is_reported
+):
+    address = "{agent: clusterd:VIP, params: {ip: 192.0.2.1, nic: absent}}"
+    node = Standby(tmp_path, {"first": first, "app": address}, ORDER)
+
+    assert ("app" in node.after(3)) == ("app" in node.validated) == is_reported

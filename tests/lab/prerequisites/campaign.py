@@ -24,6 +24,8 @@ STEADY_AFTER = 40.0
 """Seconds for which a problem must last: longer than an alert and its end take."""
 COMEBACK_TIMEOUT = 60.0
 MESSAGES_MAX = 3
+_LAG = 5.0
+"""Seconds by which the latest status and the latest request can differ in age."""
 
 
 @dataclass
@@ -105,6 +107,7 @@ class Trial:
         self._services = case.item.services
         self._began = self._repaired = time.monotonic()
         self._reported_since = None
+        self._wrong_since = {}
         self._lost_node = None
         self.result = Result(case.id)
 
@@ -152,8 +155,9 @@ class Trial:
             is_failed = site.status["health"] == "FAILED" and any(
                 each.get("outage") for each in problems
             )
-            # The status that was read last may be some seconds old.
-            if outage > FAILED_AFTER + 3 and not is_failed:
+            if outage <= FAILED_AFTER or is_failed:
+                self._wrong_since.pop(service.name, None)
+            elif now > self._wrong_since.setdefault(service.name, now) + _LAG:
                 self._violate(f"{service.name} is down for 30 s, but not FAILED")
         if not all(map(site.problems, self._services)):
             self._reported_since = None
@@ -174,7 +178,7 @@ class Trial:
         if since is None:
             return "unreported" if now > self._began + OK_AFTER else None
         outages = [self._site.clients[each.name].outage() for each in self._services]
-        is_decided = all(not each or each > FAILED_AFTER + 5 for each in outages)
+        is_decided = all(not each or each > FAILED_AFTER + 2 * _LAG for each in outages)
         is_steady = now > since + self._steady_after and self._messages()
         if (is_steady and is_decided) or now > self._began + OK_AFTER + 20:
             return "reported"

@@ -15,6 +15,13 @@ from tests.lab.prerequisites.observers import write
 from tests.lab.prerequisites.web_services import configuration_of
 
 
+_OWN_DIRECTORY = """
+systemctl stop postgresql@15-main
+cd /var/lib/postgresql/15; cp -a main copy; rm -r main; mv copy main
+"""
+"""An overlay cannot rename a directory that comes from the machine below it."""
+
+
 def _installation(page):
     return scripts(section(page))[0][1]
 
@@ -40,7 +47,7 @@ POSTGRES = _database(
     writer.PostgreSql,
     renamed={"secret:replication": "secret:postgres"},
     packages=("postgresql",),
-    setup=ALLOW_WRITER,
+    setup=ALLOW_WRITER + _OWN_DIRECTORY,
     secrets={"postgres": "head -c 24 /dev/urandom | base64"},
     finish="su - postgres -c 'createuser shop; createdb -O shop shop;"
     ' psql shop -c "CREATE TABLE t (n int); ALTER TABLE t OWNER TO shop"\'',

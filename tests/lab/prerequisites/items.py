@@ -69,7 +69,7 @@ WEB = [
                 "! systemctl -q is-active portal || systemctl reload portal",
             ),
         ),
-        ca_file=("The `ca_file` or `client_cert`", removed("/etc/portal/ca.pem")),
+        ca_file=("The `ca_file`, `client_cert`", removed("/etc/portal/ca.pem")),
     ),
     *_items(
         SHOP,

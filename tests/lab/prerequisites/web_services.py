@@ -64,7 +64,10 @@ NGINX = behind_address(
     "nginx",
     10,
     80,
-    {"agent": "systemd:nginx"},
+    {
+        "agent": "clusterd:ApiService",
+        "params": {"unit": "nginx", "url": "http://127.0.0.1/"},
+    },
     packages=("nginx",),
     setup=scripts(section("make-a-systemd-service-ha.md"))[0][1],
 )

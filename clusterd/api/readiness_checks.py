@@ -143,9 +143,9 @@ class _Survey:
             yield _Problem("managers", each, "", MANAGER_HINT)
         ports = listener_ports(self._state.configuration)
         for closed in report.closed:
-            balancer = ports[closed].balancer.name if closed in ports else ""
-            hint = port_hint(closed.port, report.firewall, is_listener=bool(balancer))
-            yield _Problem("ports", port_text(closed.port, balancer), "", hint)
+            listener = ports.get(closed)
+            hint = port_hint(closed.port, report.firewall, is_listener=bool(listener))
+            yield _Problem("ports", port_text(closed.port, listener), "", hint)
 
 
 async def warn_unready_nodes(

@@ -5,19 +5,21 @@ See docs/explanation/readiness.md.
 
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
-from ipaddress import ip_address
+from ipaddress import ip_address, ip_interface
 
 from clusterd.model.configuration import Configuration
+from clusterd.model.constraint import Colocation
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import plain_params, possible_params
-from clusterd.model.load_balancer import LoadBalancer
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.remote_placement import labels_of
-from clusterd.model.resource import Primitive
+from clusterd.model.resource import Primitive, Resource, Role, primitives_of
 from clusterd.model.rule_matching import RuleFacts
+from clusterd.model.score import INFINITY
 from clusterd.state.bans import is_banned
 from clusterd.state.replicated import Replicated
 
@@ -43,6 +45,7 @@ _EXECUTABLES = {
     "Redis": ("binary", "redis-server"),
 }
 """The built-in agents' parameters that name a program, with their defaults."""
+_DATABASE_PORTS = {"PostgreSQL": 5432, "Redis": 6379}
 _QUOTED = re.compile(r"""'[^']*'|"[^"]*\"""")
 _IN_SCRIPT = re.compile(
     r"(?:^|[;&|{]|\b(?:if|then|else|do|exec)\s)\s*(?:runuser\s[^;]*?--\s)?"
@@ -81,10 +84,19 @@ class Endpoint:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ListenerPort:
-    """The load balancer of an endpoint, and the resource that holds its address."""
+    """The service behind an endpoint, and the resource that holds its address."""
 
-    balancer: LoadBalancer
+    service: str
+    """The name of a load balancer, or of a database's clone."""
     address: ResourceName
+    is_database: bool = False
+    """The other nodes replicate through this port, at the node's own address."""
+    move_pause: float = 0.0
+
+    @property
+    def title(self) -> str:
+        """The service, as messages name it."""
+        return f"{'database' if self.is_database else 'load balancer'} `{self.service}`"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -222,8 +234,9 @@ def mount_points(configuration: Configuration) -> tuple[str, ...]:
 
 @IdentityCache
 def listener_ports(configuration: Configuration) -> Mapping[Endpoint, ListenerPort]:
-    """Return the endpoints of the declared load balancers that a peer can test."""
-    if not configuration.load_balancers:
+    """Return the endpoints of load balancers and databases that a peer can test."""
+    found = dict((*_database_ports(configuration), *_balancer_ports(configuration)))
+    if not found:
         return {}
     isolated = {
         each.name
@@ -231,15 +244,61 @@ def listener_ports(configuration: Configuration) -> Mapping[Endpoint, ListenerPo
         if any(map(plain_params(configuration, each).get, ("netns", "vrf")))
     }
     return {
-        Endpoint(str(ip), listener.port): ListenerPort(
-            balancer=balancer, address=address.resource
-        )
-        for balancer in configuration.load_balancers
-        for address in balancer.addresses
-        if address.resource not in isolated
-        if not (ip := ip_address(address.ip)).is_link_local
-        for listener in balancer.listeners
+        endpoint: port
+        for endpoint, port in found.items()
+        if port.address not in isolated and not ip_address(endpoint.ip).is_link_local
     }
+
+
+def _balancer_ports(
+    configuration: Configuration,
+) -> Iterator[tuple[Endpoint, ListenerPort]]:
+    for balancer in configuration.load_balancers:
+        for address in balancer.addresses:
+            port = ListenerPort(
+                service=balancer.name,
+                address=address.resource,
+                move_pause=balancer.move_pause,
+            )
+            ip = str(ip_address(address.ip))
+            yield from ((Endpoint(ip, each.port), port) for each in balancer.listeners)
+
+
+def _database_ports(
+    configuration: Configuration,
+) -> Iterator[tuple[Endpoint, ListenerPort]]:
+    """Yield the default port at each address that follows a shipped database's primary.
+
+    Members with addresses or ports of their own may use another network.
+    """
+    for each in configuration.constraints:
+        if not isinstance(each, Colocation) or each.with_role is not Role.PROMOTED:
+            continue
+        clone, address = map(configuration.top_of, (each.with_resource, each.resource))
+        if clone is None or address is None or each.score < INFINITY:
+            continue
+        servers = _shipped(configuration, clone, _DATABASE_PORTS, "members")
+        for server, members in servers:
+            for vip, ip in _shipped(configuration, address, ("VIP",), "ip"):
+                port = ListenerPort(
+                    service=clone.name, address=vip.name, is_database=True
+                )
+                number = _DATABASE_PORTS[server.agent.type]
+                with suppress(ValueError):  # The agent reports that.
+                    if "=" not in members:
+                        yield Endpoint(str(ip_interface(ip).ip), number), port
+
+
+def _shipped(
+    configuration: Configuration, top: Resource, agents: Collection[str], parameter: str
+) -> Iterator[tuple[Primitive, str]]:
+    """Yield the primitives of these shipped agents, if no rule sets their parameter."""
+    for each in primitives_of(top):
+        if each.agent.provider == "clusterd" and each.agent.type in agents:
+            variants = possible_params(configuration, each)
+            value, *others = {params.get(parameter, "") for params in variants}
+            if not others:
+                yield each, value
 
 
 def can_take_over(state: Replicated, node: NodeName, resource: ResourceName) -> bool:

@@ -134,18 +134,8 @@ def client_problems(
     own = [] if holder is None else node_finding_problems(state, holder)
     return [
         *expiry_problems(state, now_wall, balancer.name),
-        *(graded_by_holder(state, each) for each in own if each["what"] in names),
+        *(each for each in own if each["what"] in names),
     ]
-
-
-def graded_by_holder(state: Replicated, found: ProblemDocument) -> ProblemDocument:
-    """Make a closed listener port an error if the node with the address has it."""
-    if found["kind"] == "host-port-closed":
-        for balancer, known in _balancers(state):
-            holder = address_holder(state, balancer, known)
-            if balancer.name == found["what"] and holder in found.get("nodes", ()):
-                return {**found, "severity": "error"}
-    return found
 
 
 def _is_coming_up(

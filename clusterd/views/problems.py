@@ -62,7 +62,7 @@ from clusterd.views.failures import (
 from clusterd.views.fencing import fencing_problems
 from clusterd.views.findings import finding_problems, own_finding_problems
 from clusterd.views.lease_end import observed_state, still_running
-from clusterd.views.load_balancers import balancer_problems, graded_by_holder
+from clusterd.views.load_balancers import balancer_problems
 from clusterd.views.nodes import node_problems, stall_hint
 from clusterd.views.outages import blocked_title, is_down, missing_subject
 from clusterd.views.pair import survivor_problems, tiebreaker_problems
@@ -147,7 +147,7 @@ def problems(
     found += [*self_reset_problems(state, protection), *expected_resets(state)]
     found += fencing_problems(state)
     found += [*balancer_problems(state, resources, work), *disk_problems(state)]
-    found += (graded_by_holder(state, e) for e in finding_problems(state, local))
+    found += finding_problems(state, local)
     if local.is_last_known:  # The suggested commands need quorum.
         found = [
             {**e, "text": f"last known: {e['text']}", "next": "", "last_known": True}

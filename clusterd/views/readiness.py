@@ -4,7 +4,12 @@ from collections.abc import Iterable, Sequence
 
 from clusterd.state.findings import Finding
 from clusterd.state.local_view import Link, Obstacle
-from clusterd.state.readiness import CLOSED_PORTS_LABEL, Program, ProgramKind
+from clusterd.state.readiness import (
+    CLOSED_PORTS_LABEL,
+    ListenerPort,
+    Program,
+    ProgramKind,
+)
 
 MANAGER_HINT = (
     "two managers disturb each other; stop and disable it as in"
@@ -24,9 +29,9 @@ def program_text(resource: str, parameter: str, program: Program) -> str:
     return f"resource `{resource}`: {what} `{parameter or program.name}` cannot be run"
 
 
-def port_text(port: int, balancer: str) -> str:
+def port_text(port: int, listener: ListenerPort | None) -> str:
     """Return the statement that a listener's port, or else the cluster's, is closed."""
-    owner = f"load balancer `{balancer}`" if balancer else "the cluster"
+    owner = listener.title if listener else "the cluster"
     return f"TCP port {port} of {owner} is closed"
 
 
@@ -43,17 +48,19 @@ def port_hint(port: int, firewall: str, *, is_listener: bool) -> str:
     return hint
 
 
-def port_findings(closed: Iterable[tuple[int, str]], firewall: str) -> list[Finding]:
-    """Return the findings for closed ports, each with its load balancer or ""."""
+def port_findings(
+    closed: Iterable[tuple[int, ListenerPort | None]], firewall: str
+) -> list[Finding]:
+    """Return the findings for closed ports; None stands for the cluster."""
     return [
         Finding(
             "host-port-closed",
-            balancer or "cluster",
-            port_text(port, balancer).replace("`", ""),
+            listener.service if listener else "cluster",
+            port_text(port, listener).replace("`", ""),
             _CLOSED_CAUSE,
-            port_hint(port, firewall, is_listener=bool(balancer)),
+            port_hint(port, firewall, is_listener=bool(listener)),
         )
-        for port, balancer in closed
+        for port, listener in closed
     ]
 
 

@@ -347,3 +347,15 @@ def test_node_check_names_a_database_that_cannot_be_set_aside(bindir):
 
         assert site.run("n1", "validate-all", level=10).code == 0
         assert "cannot be renamed" in site.run("n2", "validate-all", level=10).reason
+
+
+def test_monitors_report_a_program_that_was_removed(bindir):
+    with postgresql_site(bindir) as site:
+        other = other_programs(site)
+        (other / "postgres").symlink_to(bindir / "postgres")
+        site.bootstrap()
+
+        (other / "pg_controldata").unlink()
+
+        assert site.rehearse("n2").startswith(f"{NO_FAILOVER}executable")
+        assert site.rehearse("n1").startswith("it could not restart: executable")

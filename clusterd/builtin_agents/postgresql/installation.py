@@ -334,12 +334,19 @@ def find_installation(
             " later"
         )
     bindir = bindir or _program_directory(version)
-    for program in ("postgres", "psql", "pg_controldata", "pg_rewind", "pg_basebackup"):
-        if find_program(f"{bindir}/{program}") is None:
-            raise NotInstalled(f"executable `{bindir}/{program}` not found")
+    if problem := missing_program(bindir):
+        raise NotInstalled(problem)
     owner(user)
     config = config or str(known or f"{datadir}/postgresql.conf")
     return Installation(datadir, config, bindir, user, log)
+
+
+def missing_program(bindir: str) -> str:
+    """Name the first program that a start or a promotion would lack, if any."""
+    for program in ("postgres", "psql", "pg_controldata", "pg_rewind", "pg_basebackup"):
+        if find_program(f"{bindir}/{program}") is None:
+            return f"executable `{bindir}/{program}` not found"
+    return ""
 
 
 def _data_directory(config: Path, bindir: str, user: str) -> str:

@@ -9,6 +9,7 @@ from clusterd.builtin_agents.postgresql.archive import (
     is_archived,
     skip_archived_placeholder,
 )
+from clusterd.builtin_agents.postgresql.installation import missing_program
 from clusterd.builtin_agents.postgresql.instance import ROLE, Instance, in_parallel
 from clusterd.builtin_agents.postgresql.settings import own_settings
 from clusterd.builtin_agents.postgresql.status import ServerStatus
@@ -72,6 +73,9 @@ def rehearse(
 def _findings(
     instance: Instance, record: Record, status: ServerStatus, password: str
 ) -> Iterator[str]:
+    if problem := missing_program(instance.files.bindir):
+        yield (NO_FAILOVER if status.is_standby else "it could not restart: ") + problem
+        return
     if not status.is_standby and not is_role_correct(instance, password):
         log_info(f"correcting the password or the rights of the role {ROLE}")
         update_role(instance, password)

@@ -27,6 +27,7 @@ from clusterd.state.port_history import PortHistory
 from clusterd.state.readiness import (
     ENDPOINTS_MAX,
     Endpoint,
+    ListenerPort,
     ProbeReply,
     ProbeRequest,
     can_take_over,
@@ -82,7 +83,7 @@ class PortTester:
         self._histories: dict[Endpoint, PortHistory] = {}
         self._client_watches: dict[str, SynWatch] = {}
         self._position = 0
-        self._reported: set[tuple[int, str]] | None = None
+        self._reported: set[tuple[int, ListenerPort | None]] | None = None
         self._closed_peers: dict[NodeName, tuple[int, float]] = {}
         """The cluster port that each peer says is closed, and when it said so."""
 
@@ -189,7 +190,7 @@ class PortTester:
             elif result.is_held:
                 history.record_as_holder(
                     now,
-                    ports[each].balancer.move_pause if each in ports else 0.0,
+                    ports[each].move_pause if each in ports else 0.0,
                     arrives=result.arrives,
                     own_arrives=result.own_arrives,
                 )
@@ -236,7 +237,7 @@ class PortTester:
         ports = listener_ports(self._engine.state().configuration)
         cluster = self._cluster_endpoints(self._node)
         closed = {
-            (each.port, str(ports[each].balancer.name) if each in ports else "")
+            (each.port, ports.get(each))
             for each, history in self._histories.items()
             if history.is_closed and (each in ports or each in cluster)
         }
@@ -263,13 +264,21 @@ class PortTester:
             local = await self._local_addresses({each.ip for each in listeners})
         except (OSError, ValueError):
             return None
-        held = {each for each in listeners if each.ip in local.all}
         own = {e: Endpoint(local.in_subnet_of(e.ip), e.port) for e in listeners}
-        arrivals = await self._probe({*held, *own.values()}, cluster)
+        ports = listener_ports(self._engine.state().configuration)
+        databases = {e for e in listeners if e in ports and ports[e].is_database}
+        # Peers need a database's port only in the network of the cluster.
+        links = {each.ip for each in self._cluster_endpoints(self._node)}
+        listeners = [e for e in listeners if e not in databases or own[e].ip in links]
+        held = {each for each in listeners if each.ip in local.all}
+        arrivals = await self._probe({*held, *map(own.__getitem__, listeners)}, cluster)
         # Without a lease, the guard drops the packets to virtual addresses.
         has_lease = not held or self._engine.machine.facts(steady_time()).lease_valid
         if arrivals is None or not has_lease:
             return None
+        for each in held & databases:  # The virtual address may be only for clients.
+            if arrivals.get(own[each]):
+                arrivals[each] = True
         results = {
             each: _Result(
                 is_held=True,

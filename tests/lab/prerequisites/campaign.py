@@ -5,12 +5,14 @@ its verdict is decided. Those that need a power cut wait for each other, and sha
 """
 
 import contextlib
+import itertools
 import json
 import subprocess
 import threading
 import time
 from concurrent.futures import Future
 from dataclasses import asdict, dataclass, field
+from functools import partial
 
 from tests.lab.howto.page import shell
 from tests.lab.prerequisites.model import HOLDER
@@ -32,7 +34,7 @@ _LAG = 5.0
 class Result:
     case: str
     outcome: str = "not started"
-    """`reported` by the status, `failed over` or not at a power cut, or `drilled`."""
+    """`reported` by the status, whether it `failed over` at a cut, or the drill."""
     violations: list = field(default_factory=list)
     reported_after: float | None = None
     longest_outage: float = 0.0
@@ -122,7 +124,7 @@ class Trial:
         site.hosts.on_all(fault.cause, broken)
         try:
             if self._case.item.unseen and not is_holder:
-                self._drill(broken[0])
+                self._drill(home, broken[0])
             elif site.wait("a verdict", self._verdict) == "reported":
                 self.result.outcome = "reported"
             else:
@@ -184,12 +186,23 @@ class Trial:
             return "reported"
         return None
 
-    def _drill(self, node):
-        """Move the service to a broken node, as the production checklist says."""
+    def _drill(self, holder, standby):
+        """Take the service from its holder, as the production checklist says."""
+        site, (service,) = self._site, self._services
         self.result.outcome = "drilled"
-        self._control(f"move {self._services[0].moves} {node} --yes")
-        if self._site.wait("a verdict", self._verdict) != "reported":
-            self._violate("the drill does not find the fault")
+        if service.moves:
+            self._control(f"move {service.moves} {standby} --yes")
+            if site.wait("a verdict", self._verdict) != "reported":
+                self._violate("the drill does not find the fault")
+            return
+        self.result.outcome = "drilled with the client"
+        # Unlike a standby, this leaves the other services alone.
+        (clone,) = service.configuration["clones"]
+        self._control(f"resource ban {clone} {holder} --yes")
+        try:
+            site.wait("a failure", lambda: site.clients[service.name].outage() > 15, 60)
+        finally:
+            self._control(f"resource unban {clone} {holder} --yes")
 
     def _note(self, problems):
         for each in problems:
@@ -203,13 +216,21 @@ class Trial:
 
     def _move(self, node):
         site = self._site
+
+        def is_there(service):
+            if site.holder(service) is site.hosts.hosts[node]:
+                return True
+            if service.name in service.configuration.get("bundles", ()):
+                others = [each for each in service.nodes if each != node]
+                for verb, other in itertools.product(("ban", "unban"), others):
+                    self._control(f"resource {verb} {service.name} {other} --yes")
+            else:
+                self._control(f"move {service.moves} {node} --yes")
+            site.pause(4.0)
+            return False
+
         for service in self._services:
-            if site.holder(service) is not site.hosts.hosts[node]:
-                output = self._control(f"move {service.moves} {node} --yes")
-                site.wait(
-                    f"{service.name} on {node} ({output})",
-                    lambda each=service: site.holder(each) is site.hosts.hosts[node],
-                )
+            site.wait(f"{service.name} on {node}", partial(is_there, service))
         self._settle()
 
     def _control(self, words):

@@ -14,7 +14,6 @@ from tests.lab.prerequisites.model import Service
 from tests.lab.prerequisites.observers import write
 from tests.lab.prerequisites.web_services import configuration_of
 
-
 _OWN_DIRECTORY = """
 systemctl stop postgresql@15-main
 cd /var/lib/postgresql/15; cp -a main copy; rm -r main; mv copy main

@@ -225,7 +225,12 @@ DATABASES = [
         "run-rabbitmq.md",
         package=("apt-get install -y rabbitmq-server", uninstalled("erlang-base")),
         cluster_port=("Allow TCP ports 4369 and 25672", closed(25672)),
-        client_port=("port 5672 for clients", closed(5672)),
+        client_port=(
+            "port 5672 for clients",
+            closed(5672),
+            "A firewall that blocks the clients of another service than a load"
+            " balancer, PostgreSQL or Redis",
+        ),
         cookie=("The secret is the Erlang cookie", lost_secret("rabbitmq")),
     ),
     Item(

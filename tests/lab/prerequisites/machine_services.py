@@ -107,7 +107,6 @@ BOX = Service(
     },
     client=partial(get, f"{NETWORK}.41", 8041),
     address=f"{NETWORK}.41",
-    moves="box",
     prepare=lambda site: make_archive(site.rack.shared / "container"),
     setup=write_file("/srv/box/index.html", "hello")
     + write_file("/etc/containers/containers.conf", '[engine]\nruntime = "runc"')

@@ -24,7 +24,7 @@ def test_checklist_has_a_drill_for_exactly_the_faults_that_only_a_start_shows():
     assert {fault.strip() for _, fault, _, _ in rows} == {
         each.unseen for each in ITEMS if each.unseen
     }
-    assert all("`clusterctl move" in drill for _, _, drill, _ in rows)
+    assert all("`clusterctl " in drill for _, _, drill, _ in rows)
 
 
 @pytest.mark.parametrize("items", SITES.values(), ids=SITES)

@@ -6,6 +6,7 @@ from clusterd.config.loader import load
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, Configure, SetAttributes, SetHold
 from clusterd.state.findings import Finding, findings_change
+from clusterd.state.readiness import Endpoint, listener_ports
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
@@ -144,3 +145,30 @@ def test_closed_port_is_an_outage_on_the_node_with_the_address(run, holder, heal
     report(backend, "n2", Finding("host-port-closed", "web", "port 80 is closed"))
 
     assert run(backend, "status")[1].split()[1] == health
+
+
+DATABASE = """
+resources:
+  redis: {agent: clusterd:Redis, params: {members: "%s"}}
+  ip: {agent: clusterd:VIP, params: {ip: 192.0.2.10/24}}
+clones: {db: {resource: redis, promotable: true}}
+constraints: {colocation: [{resource: ip, with: db, with-role: promoted}]}
+"""
+
+
+@pytest.mark.parametrize(("members", "ports"), [("n1 n2", [6379]), ("n1=a n2=b", [])])
+def test_database_port_is_tested_unless_members_have_addresses(members, ports):
+    found = listener_ports(cluster(DATABASE % members).state().configuration)
+
+    assert [*found] == [Endpoint("192.0.2.10", each) for each in ports]
+
+
+@pytest.mark.parametrize(("primary", "is_failed"), [("n1", False), ("n2", True)])
+def test_closed_port_of_a_primary_is_an_outage(run, primary, is_failed):
+    backend = cluster(DATABASE % "n1 n2")
+    backend.rate("redis", **{"n1": 1, "n2": 1, primary: 1000})
+    backend.settle()
+
+    report(backend, "n2", Finding("host-port-closed", "db", "port 6379 is closed"))
+
+    assert ("FAILED" in run(backend, "status")[1]) == is_failed

@@ -49,13 +49,16 @@ class PowerCuts:
     def __init__(self, site):
         self._site = site
         self._changed = threading.Condition()
-        self._busy, self._waiting = 0, []
+        self._busy, self._waiting, self._recovering = 0, [], set()
 
     @contextlib.contextmanager
-    def postponed(self):
-        """Let a pending cut pass, and then keep the next from happening meanwhile."""
+    def postponed(self, trial):
+        """Let a pending cut pass, and then keep the next from happening meanwhile.
+
+        A cut has passed when its incident has ended; that would absorb a new fault.
+        """
         with self._changed:
-            while self._waiting:
+            while self._waiting or self._recovering:
                 assert not self._site.stopping.is_set(), "the run was interrupted"
                 self._changed.wait(1.0)
             self._busy += 1
@@ -64,6 +67,7 @@ class PowerCuts:
         finally:
             with self._changed:
                 self._busy -= 1
+                self._recovering.discard(trial)
                 self._changed.notify_all()
 
     def join(self, trial):
@@ -77,6 +81,7 @@ class PowerCuts:
                     trial.observe()
                     continue
                 trials, self._waiting = self._waiting, []
+                self._recovering.update(trials)
                 self._cut(trials)
                 self._changed.notify_all()
 
@@ -110,7 +115,7 @@ class Trial:
         self._began = self._repaired = time.monotonic()
         self._reported_since = None
         self._wrong_since = {}
-        self._lost_node = None
+        self._lost_node, self._cut_at = None, 0.0
         self.result = Result(case.id)
 
     def run(self, power_cuts):
@@ -168,7 +173,8 @@ class Trial:
             result.reported_after = result.reported_after or round(now - self._began)
 
     def judge_power_cut(self, host, since):
-        self._lost_node, self._repaired = host.name, time.monotonic()
+        self._lost_node, self._cut_at = host.name, since
+        self._repaired = time.monotonic()
         self.result.outcome = "failed over"
         if not self.is_served(since):
             self.result.outcome = "did not fail over"
@@ -279,7 +285,9 @@ class Trial:
 
     def _judge_messages(self):
         messages = self._messages()
-        if len(messages) > MESSAGES_MAX * len(self._services):
+        # A node can repair a fault by itself; the power cut is then a second fault.
+        earlier = sum(at < self._cut_at for at, _, _ in messages)
+        if max(earlier, len(messages) - earlier) > MESSAGES_MAX * len(self._services):
             self._violate(f"{len(messages)} messages")
         if not messages and self.result.outcome in ("reported", "drilled"):
             self._violate("no message")
@@ -309,7 +317,7 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
             for case in selected:
                 trial = Trial(site, case, steady_after)
                 try:
-                    with power_cuts.postponed():
+                    with power_cuts.postponed(trial):
                         trial.run(power_cuts)
                 except Exception as error:
                     if not site.stopping.is_set():

@@ -115,6 +115,7 @@ class Trial:
         self._began = self._repaired = time.monotonic()
         self._reported_since = None
         self._wrong_since = {}
+        self._is_awaiting_cut = False
         self._lost_node, self._cut_at = None, 0.0
         self.result = Result(case.id)
 
@@ -133,6 +134,7 @@ class Trial:
             elif site.wait("a verdict", self._verdict) == "reported":
                 self.result.outcome = "reported"
             else:
+                self._is_awaiting_cut = True
                 power_cuts.join(self)
         finally:
             self._repaired = max(self._began, self._repaired)
@@ -168,7 +170,7 @@ class Trial:
                 self._violate(f"{service.name} is down for 30 s, but not FAILED")
         if not all(map(site.problems, self._services)):
             self._reported_since = None
-        elif self._reported_since is None:
+        elif self._reported_since is None and not self._is_awaiting_cut:
             self._reported_since = now
             result.reported_after = result.reported_after or round(now - self._began)
 

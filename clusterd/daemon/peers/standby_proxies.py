@@ -12,7 +12,7 @@ from clusterd.daemon.engine.finding_reporter import FindingReporter
 from clusterd.host.clock import steady_time
 from clusterd.model.format_changes import PERIODIC_READINESS_FORMAT
 from clusterd.model.load_balancer import LoadBalancer
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.node.load_balancers.comparison import (
     check_spread,
     possible_writers,
@@ -43,8 +43,8 @@ class StandbyProxyWatch:
         self._state = state
         self._findings = findings
         self._statistics = statistics
-        self._polled_at: dict[str, float] = {}
-        self._worse_since: dict[str, dict[str, float]] = {}
+        self._polled_at: dict[ResourceName, float] = {}
+        self._worse_since: dict[ResourceName, dict[str, float]] = {}
         """By load balancer and pool, since when each poll has found it unserved."""
 
     async def run(self) -> None:

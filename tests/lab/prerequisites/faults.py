@@ -65,7 +65,7 @@ def unresolved(*names):
 def lost_secret(name):
     """Delete the node's copy of a secret. The node may fetch it again by itself."""
     path = f"/etc/clusterd/secrets/{name}"
-    return Fault(f"mv {path} /root/{name}", f"mv /root/{name} {path}")
+    return Fault(f"mv {path} /srv/{name}", f"mv /srv/{name} {path}")
 
 
 def then(fault, command):

@@ -50,13 +50,6 @@ from clusterd.views.resources import is_disabled
 
 SETTLE_LIMIT = 20.0
 """Seconds for a new daemon to find the others, and for the test of a tie-breaker."""
-PLAN_LIMIT = 2.5
-"""Seconds after an event for which a follower assumes that a plan is being made."""
-_PLANNED_FOR = frozenset(
-    {"configured", "load-balancer", "failed", "cleanup", "restart", "reload"}
-    | {"standby", "standby-ended", "ban", "ban-ended", "pin", "maintenance-ended"}
-)
-"""The kinds of history entry to which the coordinator usually responds with actions."""
 _MONITOR_DEFAULT = 30.0
 """Seconds to allow for the first result of a monitor that the configuration omits."""
 
@@ -135,21 +128,6 @@ class PlannedWork:
     def tests_tiebreaker(self) -> bool:
         """Whether the nodes have had no time to test a new round of the tie-breaker."""
         return self._local.untested_for < SETTLE_LIMIT
-
-    @property
-    def awaits_plan(self) -> bool:
-        """Whether another node may still be planning its response to an event.
-
-        The log shows nothing of a transition before its first operation. After
-        `PLAN_LIMIT`, the coordinator's heartbeats report that it waits for its planner.
-        """
-        state, local = self._state, self._local
-        if not local.has_quorum or state.coordinator in (None, local.node):
-            return False
-        return any(
-            each.kind in _PLANNED_FOR and 0 <= self.now_wall - each.at_wall < PLAN_LIMIT
-            for each in state.history[-1:]
-        )
 
     # Resources.
 

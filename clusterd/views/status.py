@@ -116,7 +116,7 @@ def _status_document(
     health = _health(local, found, work)
     steps = [each for each in found if _is_step(each)]
     found = [_softened(each) for each in sorted(found, key=_rank) if not _is_step(each)]
-    is_active = bool(steps) or is_recovering(replicated, local) or work.awaits_plan
+    is_active = bool(steps) or is_recovering(replicated, local)
     operations = operation_documents(replicated, now_wall)
     document: StatusDocument = {
         "cluster": replicated.cluster,

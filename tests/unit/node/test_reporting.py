@@ -3,7 +3,6 @@
 from clusterd.analysis.explanation import explain_resource
 from clusterd.analysis.scenario import LiveScenario
 from clusterd.executor.inputs import AgentExited
-from clusterd.model.status import HoldKind
 from clusterd.views.alerts.failovers import FailoverFinder
 from clusterd.views.incidents import incidents
 from clusterd.views.status import history_since
@@ -65,18 +64,6 @@ def test_promotion_without_a_primary_names_no_source():
 
     assert site.world.state(N1).history[-1].text == "promote dbs on n1"
     assert status(site.world, N1)["resources"][0]["note"] == "promoting on n1"
-
-
-def test_follower_is_not_stable_while_the_coordinator_plans():
-    site = running()
-    follower = site.other_than(site.world.leader())
-    site.world.slow_plans = []
-
-    site.hold(HoldKind.STANDBY, site.where("app"))
-
-    for _ in range(30):
-        assert status(site.world, follower)["activity"] == "recovering"
-        site.run(0.1)
 
 
 def test_rebooted_node_is_unadmitted_until_the_log_has_its_new_runner():

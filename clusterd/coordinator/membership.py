@@ -17,7 +17,6 @@ from clusterd.model.guard_rule import GuardRule
 from clusterd.model.helper import Helper
 from clusterd.model.membership import (
     DAEMON_STOPPED,
-    LEASE_ENDED,
     LEFT_UNFINISHED,
     Member,
     MemberState,
@@ -25,6 +24,7 @@ from clusterd.model.membership import (
     machine_boot_id,
 )
 from clusterd.model.names import NodeName
+from clusterd.model.reason import LEASE_ENDED
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.status import is_drained_for_reboot
 from clusterd.model.transition import Action

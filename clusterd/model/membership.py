@@ -42,8 +42,6 @@ class Proof(Enum):
     """An operator confirmed that it is off (`node confirm-off`)."""
 
 
-LEASE_ENDED = "its lease ended"
-"""`Member.reason` of a node that gave up its lease before anyone had missed it."""
 DAEMON_STOPPED = "its daemon was stopped"
 """`Member.reason` of a node that announced its exit (`EXIT_NOTICE_FORMAT`)."""
 LEFT_UNFINISHED = "its daemon ended before its resources had stopped"

@@ -6,6 +6,9 @@ from dataclasses import dataclass
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.score import score_text
 
+LEASE_ENDED = "its lease ended"
+"""`Member.reason` of a node that gave up its lease before anyone had missed it."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reason:

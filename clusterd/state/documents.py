@@ -458,9 +458,10 @@ class HistoryDocument(TypedDict):
     `subjects` of that entry are the instance or node, then its current and next node.
     Daemons before 0.3.0 send neither key.
 
-    `service` names the service that the entry's resource belongs to, and `title` the
-    resource as `text` calls it, if that differs. `severity` is that of a finding, and
-    `planned_until_wall` the time by which a node that shut down as planned is expected.
+    `service` names the service that the entry's resource belongs to. `title` and
+    `summary` are the resource and the `text` as they are shown, if that differs.
+    `severity` is that of a finding, and `planned_until_wall` the time by which a node
+    that shut down as planned is expected.
     """
 
     index: int
@@ -477,6 +478,7 @@ class HistoryDocument(TypedDict):
     subjects: NotRequired[list[str]]
     service: NotRequired[str]
     title: NotRequired[str]
+    summary: NotRequired[str]
     severity: NotRequired[str]
     planned_until_wall: NotRequired[float]
 

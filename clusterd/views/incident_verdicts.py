@@ -5,8 +5,8 @@ The results correspond to the severity and the subject of an alert's incident.
 
 from collections.abc import Iterator, Sequence
 
-from clusterd.model.membership import LEASE_ENDED
 from clusterd.model.names import InstanceName, history_name
+from clusterd.model.reason import LEASE_ENDED
 from clusterd.state.documents import HistoryDocument
 from clusterd.views.incident_rules import GATHER, QUORUM, node_subject
 from clusterd.views.legacy_text import entry_operation

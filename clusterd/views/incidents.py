@@ -296,7 +296,10 @@ def _cause_key(entry: HistoryDocument) -> tuple[str, str, int]:
 
 def _document(incident: _Incident, now_wall: float) -> IncidentDocument:
     entries = sorted(incident.entries, key=lambda each: each["index"])
-    cause = _headline(entries, now_wall)
+    shown = [each.copy() for each in entries]
+    for each in shown:
+        each["text"] = shown_text(each)
+    cause = _headline(shown, now_wall)
     start = min(map(_began, entries))
     severity, subjects = verdict(entries, now_wall)
     return {
@@ -358,6 +361,11 @@ def _retry_summary(entries: list[HistoryDocument]) -> HistoryDocument:
     if last["kind"] in _SUCCESS_KINDS and not is_other_instance:
         return {**attempts[-1], "text": f"{text}, then succeeded", "cause": ""}
     return {**attempts[-1], "text": text}
+
+
+def shown_text(entry: HistoryDocument) -> str:
+    """Return the text of an entry as an operator sees it."""
+    return entry.get("summary", entry["text"])
 
 
 def incident_concerns(incident: IncidentDocument, names: frozenset[str]) -> bool:

@@ -10,13 +10,13 @@ from dataclasses import dataclass, replace
 from clusterd.model.drain import is_service_stopped
 from clusterd.model.fencing import Fencing, FencingState
 from clusterd.model.membership import (
-    LEASE_ENDED,
     LEFT_UNFINISHED,
     Member,
     MemberState,
     Proof,
 )
 from clusterd.model.names import NodeName
+from clusterd.model.reason import LEASE_ENDED
 from clusterd.model.status import is_drained_for_reboot
 from clusterd.state.documents import ProblemDocument, ProblemKind, Severity
 from clusterd.state.local_view import LocalView

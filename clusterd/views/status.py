@@ -423,7 +423,8 @@ def described_entry(entry: HistoryEntry, state: Replicated) -> HistoryDocument:
         document["service"] = service_of(name, state)
     if (title := with_proxy_names(name, configuration)) != name:
         document["title"] = title
-    document["text"] = with_proxy_names(entry.text, configuration)
+    if (summary := with_proxy_names(entry.text, configuration)) != entry.text:
+        document["summary"] = summary
     return document
 
 

@@ -23,7 +23,7 @@ from clusterd.cli.layout import (
 from clusterd.model.history import describe_change
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.views.incident_verdicts import NO_QUORUM, QUORUM_REGAINED
-from clusterd.views.incidents import entry_concerns, is_cause
+from clusterd.views.incidents import entry_concerns, is_cause, shown_text
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 _LISTED_MAX = 4
@@ -82,9 +82,9 @@ def _credit(text: str, separator: str, author: str) -> str:
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
     """Return the incident's other causes, decisions and failures, without reasons."""
     entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
-    others = [each for each in entries if each["text"] != incident["what"]]
+    others = [each for each in entries if shown_text(each) != incident["what"]]
     causes = [
-        each["text"]
+        shown_text(each)
         for each in filter(is_cause, others)
         if not _is_failure(each) and each["kind"] != QUORUM_REGAINED
     ]
@@ -93,7 +93,7 @@ def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cel
     waiting = lost - {each["node"] for each in entries if each["kind"] == "fencing"}
     decided = [_decision(e, waiting) for e in entries if e["kind"] == "decided"]
     failed = [
-        f"{each['node']} is lost" if each["kind"] == "node-lost" else each["text"]
+        f"{each['node']} is lost" if each["kind"] == "node-lost" else shown_text(each)
         for each in filter(_is_failure, others)
     ]
     back = [e["node"] for e in entries if e["kind"] == "node-online"]
@@ -186,8 +186,8 @@ def _kind(entry: HistoryDocument) -> Span:
 
 
 def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:
-    words = [entry["text"]]
-    if entry["cause"] and entry["cause"] not in entry["text"]:
+    words = [shown_text(entry)]
+    if entry["cause"] and entry["cause"] not in shown_text(entry):
         words.append(f": {entry['cause']}")
     if credit := _credit("".join(words), "  ", entry["author"]):
         words.append(credit)
@@ -200,7 +200,7 @@ def progress_line(entry: HistoryDocument) -> Line | None:
     """Return the line to show for an event while waiting, or None to skip it."""
     kind = entry["kind"]
     if kind in ("decided", "writer") or "planned_until_wall" in entry:
-        return line(Span(" · ", Style.DIM), entry["text"])
+        return line(Span(" · ", Style.DIM), shown_text(entry))
     if kind in ("started", "stopped", "promoted", "demoted", "reloaded", "node-online"):
         return line(Span(" ✔ ", Style.GOOD), *_entry_parts(entry))
     if kind in (*_FAILURE_KINDS, "move-ended", "rollout-halted", "rejoin-failed"):

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from clusterd.model.reason import is_check_failure
 from clusterd.state.documents import HistoryDocument
 from clusterd.views.alerts.messages import FAILOVER
+from clusterd.views.incidents import shown_text
 from clusterd.views.legacy_text import entry_operation, entry_subjects
 
 REACTION_TIME = 10.0
@@ -74,7 +75,7 @@ class FailoverFinder:
         name, node, action = entry["resource"], entry["node"], entry_operation(entry)
         if action == "reload" or (action == "monitor" and entry["transition"]):
             return  # If a recovery follows a reload or a probe, its decision says so.
-        fault = _Fault(node, f"{entry['text']}: {entry['cause']}", entry["at_wall"])
+        fault = _Fault(node, f"{shown_text(entry)}: {entry['cause']}", entry["at_wall"])
         self._faults[name] = fault
         if action == "promote" or self._places.get(_role(name), node) == node:
             self._faults[_role(name)] = fault
@@ -97,7 +98,7 @@ class FailoverFinder:
     def _on_decision(self, entry: HistoryDocument) -> None:
         if entry["transition"] != self._transition:
             self._transition, self._cause = entry["transition"], ""
-        verb, reason = entry_operation(entry), entry["text"].partition(": ")[2]
+        verb, reason = entry_operation(entry), shown_text(entry).partition(": ")[2]
         name, *nodes = entry_subjects(entry) or [""]
         key = _role(name) if verb in ("promote", "demote") else name
         if verb == "fence":  # Its subject is a node.
@@ -138,13 +139,15 @@ class FailoverFinder:
         change = f"moved from {fault.node} to {node}"
         if fault.node == node:
             change = f"was {'restarted' if key == name else 'restored'} on {node}"
-        return {
+        failover: HistoryDocument = {
             **entry,
             "kind": FAILOVER,
             "text": f"failover: {what} {change}: {fault.cause}",
             "cause": fault.cause,
             "subjects": [name, fault.node, node],
         }
+        failover.pop("summary", None)
+        return failover
 
 
 def _role(instance: str) -> str:

@@ -14,6 +14,7 @@ from clusterd.model.score import score_text
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.state.name_lists import abbreviate
 from clusterd.views.incident_verdicts import entry_severity
+from clusterd.views.incidents import shown_text
 from clusterd.views.protection_text import summaries
 from clusterd.web.dashboard.graph import relation_words
 
@@ -93,6 +94,7 @@ _environment.globals.update(
 _environment.filters.update(
     tone=tone,
     entry_tone=entry_tone,
+    shown_text=shown_text,
     incident_tone=incident_tone,
     utc=_utc,
     span=format_span,

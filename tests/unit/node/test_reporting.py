@@ -4,7 +4,7 @@ from clusterd.analysis.explanation import explain_resource
 from clusterd.analysis.scenario import LiveScenario
 from clusterd.executor.inputs import AgentExited
 from clusterd.views.alerts.failovers import FailoverFinder
-from clusterd.views.incidents import incidents
+from clusterd.views.incidents import incidents, shown_text
 from clusterd.views.status import history_since
 from tests.unit.node.harness import N1, N2, N3
 from tests.unit.node.load_balancers.test_proxy_recovery import (
@@ -92,7 +92,8 @@ def test_proxy_has_one_name_in_the_texts_of_its_failure():
 
     entries, finder = history_since(world.state(N1), limit=500), FailoverFinder()
     failovers = [*filter(None, map(finder.read, entries))]
-    texts += [each["text"] for each in (*entries, *failovers)]
+    texts += [*map(shown_text, entries), *(each["text"] for each in failovers)]
+    assert [e["text"] for e in entries] == [e.text for e in world.state(N1).history]
     texts += [each["what"] for each in incidents(entries)]
     assert [each for each in texts if "haproxy" in each] == []
     assert "monitor of web-proxy failed on n2" in texts

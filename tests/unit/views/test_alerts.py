@@ -231,6 +231,21 @@ def test_only_the_first_failures_of_a_series_are_sent() -> None:
     assert sent == [0, 60, 120, 1200, 1800]
 
 
+def test_slow_failures_and_a_move_after_restarts_are_sent() -> None:
+    repeats = RepeatFilter()
+    entry = {"resource": "vip", "node": "n1", "cause": "", "text": ""}
+    crash = {**entry, "kind": "failed", "operation": "monitor"}
+    failover = {**entry, "kind": "failover", "operation": "start"}
+    crashes = [{**crash, "at_wall": 130.0 * each} for each in range(5)]
+    failovers = [
+        {**failover, "at_wall": 10.0 * index, "subjects": ["vip", "n1", node]}
+        for index, node in enumerate(["n1"] * 4 + ["n2"])
+    ]
+
+    assert not any(map(repeats.is_repeat, crashes))
+    assert [*map(repeats.is_repeat, failovers)] == [False, False, False, True, False]
+
+
 def test_end_of_one_kind_names_the_problem_that_replaces_it() -> None:
     cluster = Cluster()
     cluster.shared = [_problem()]

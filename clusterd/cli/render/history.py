@@ -80,7 +80,7 @@ def _credit(text: str, separator: str, author: str) -> str:
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
-    """Return the incident's other causes, decisions and failures, without reasons."""
+    """Return the incident's other causes, decisions and failures, in brief."""
     entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
     others = [each for each in entries if shown_text(each) != incident["what"]]
     causes = [
@@ -92,10 +92,7 @@ def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cel
     # Unless a device is used, `fence` only waits for the end of the node's lease.
     waiting = lost - {each["node"] for each in entries if each["kind"] == "fencing"}
     decided = [_decision(e, waiting) for e in entries if e["kind"] == "decided"]
-    failed = [
-        f"{each['node']} is lost" if each["kind"] == "node-lost" else shown_text(each)
-        for each in filter(_is_failure, others)
-    ]
+    failed = [*map(_failure, filter(_is_failure, others))]
     back = [e["node"] for e in entries if e["kind"] == "node-online"]
     lines: list[Cell] = [f"· {_abbreviate(e)}" for e in (causes, decided) if e]
     lines += [f"· {node} is online again" for node in back if node in lost]
@@ -109,6 +106,13 @@ def _decision(entry: HistoryDocument, waiting: set[str]) -> str:
     if "title" in entry:
         subjects = [entry["title"], *subjects[1:]]
     return describe_change(operation, subjects)
+
+
+def _failure(entry: HistoryDocument) -> str:
+    """Return the text of a failure, and its cause if it concerns a whole node."""
+    text, cause = shown_text(entry), entry["cause"]
+    has_cause = entry["kind"] in ("node-lost", "self-reset") and cause not in text
+    return f"{text} ({cause})" if has_cause else text
 
 
 def _is_failure(entry: HistoryDocument) -> bool:

@@ -223,8 +223,8 @@ def test_status_names_closed_ports_until_they_are_open(cluster, nodes):
 
     await_closed(
         cluster,
-        "TCP port 7447 of the cluster is closed on n3",
         "TCP port 80 of load balancer web is closed on n1, n2",
+        "TCP port 7447 of the cluster is closed on n3",
     )
     for node in nodes:
         set_rules(node)

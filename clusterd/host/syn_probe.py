@@ -4,13 +4,13 @@ One host sends a SYN, and the other watches for it with a raw socket, which rece
 packets after the firewall. The result is therefore the same for every way to drop or
 reject a packet, and needs no listener. A listener never gets a connection to accept.
 
-Sources: raw(7), socket(7), linux/filter.h.
+Sources: raw(7), packet(7), socket(7), linux/filter.h.
 """
 
 import ctypes
 import socket
 import struct
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 PORTS_MAX = 200
@@ -21,10 +21,14 @@ _PROBE_MSS = 617
 _SO_ATTACH_FILTER = 26
 _HARDWARE_TYPE, _LOOPBACK = 0xFFFFF000 + 28, 772
 _LOAD_WORD, _LOAD_TCP_HALF, _LOAD_TCP_BYTE = 0x20, 0x48, 0x50
-_SKIP_NOTHING, _SKIP_IPV4_HEADER = 0x01, 0xB1
+_LOAD_BYTE, _SKIP_BYTES, _SKIP_IPV4_HEADER = 0x30, 0x01, 0xB1
+_ETH_P_IP, _ETH_P_IPV6 = 0x0800, 0x86DD
+_IPV6_HEADER_BYTES = 40
 _AND, _IF_EQUAL, _RETURN = 0x54, 0x15, 0x06
 _SYN, _ACK = 0x02, 0x10
 _HEADER_BYTES = 64
+_Step = tuple[int, str, str, int]
+"""An operation, its two jumps, and its value. A jump is "", "keep" or "drop"."""
 
 
 def send_syn(ip: str, port: int) -> None:
@@ -42,19 +46,36 @@ class SynWatch:
     """Collects the ports of the SYNs that reach a local address.
 
     It sees those of `send_syn`, or with `client_ports` those of any other host to these
-    ports. Raises OSError if the address is not local, or without CAP_NET_RAW.
+    ports. With `before_firewall`, it also sees those that are then dropped or rejected.
+    Raises OSError if the address is not local, or without CAP_NET_RAW.
     """
 
-    def __init__(self, ip: str, client_ports: Collection[int] = ()) -> None:
-        self._has_ip_header = _family(ip) == socket.AF_INET
-        kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
-        self._socket = socket.socket(_family(ip), kind, socket.IPPROTO_TCP)
+    def __init__(
+        self,
+        ip: str,
+        client_ports: Collection[int] = (),
+        *,
+        before_firewall: bool = False,
+    ) -> None:
+        self._is_ipv4 = _family(ip) == socket.AF_INET
+        self._ipv6_header = _IPV6_HEADER_BYTES if before_firewall else 0
+        if before_firewall:
+            kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
+            self._socket = socket.socket(socket.AF_PACKET, kind)
+            address = "", _ETH_P_IP if self._is_ipv4 else _ETH_P_IPV6
+        else:
+            kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
+            self._socket = socket.socket(_family(ip), kind, socket.IPPROTO_TCP)
+            address = ip, 0
         try:
-            code = _filter(client_ports, has_ip_header=self._has_ip_header)
+            first = [*_tcp_to(ip)] if before_firewall else []
+            skip = _SKIP_IPV4_HEADER if self._is_ipv4 else _SKIP_BYTES
+            first.append((skip, "", "", 0 if self._is_ipv4 else self._ipv6_header))
+            code = _filter(first, client_ports)
             buffer = ctypes.create_string_buffer(code)
             program = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
-            self._socket.bind((ip, 0))
+            self._socket.bind(address)
             self.ports()  # These arrived before the filter.
         except OSError:
             self.close()
@@ -66,7 +87,7 @@ class SynWatch:
         with suppress(OSError):
             for _ in range(1000):
                 packet = self._socket.recv(_HEADER_BYTES)
-                start = 4 * (packet[0] & 15) if self._has_ip_header else 0
+                start = 4 * (packet[0] & 15) if self._is_ipv4 else self._ipv6_header
                 found.add(int.from_bytes(packet[start + 2 : start + 4]))
         return found
 
@@ -79,10 +100,21 @@ class SynWatch:
         self._socket.close()
 
 
-def _filter(client_ports: Collection[int], *, has_ip_header: bool) -> bytes:
-    """Return a classic BPF program; a jump leads on, or to "keep" or "drop"."""
+def _tcp_to(ip: str) -> Iterator[_Step]:
+    """Yield the steps that drop all IP packets but those of TCP to this address."""
+    protocol, destination = (9, 16) if _family(ip) == socket.AF_INET else (6, 24)
+    yield _LOAD_BYTE, "", "", protocol
+    yield _IF_EQUAL, "", "drop", socket.IPPROTO_TCP
+    words = struct.iter_unpack("!I", socket.inet_pton(_family(ip), ip))
+    for number, (word,) in enumerate(words):
+        yield _LOAD_WORD, "", "", destination + 4 * number
+        yield _IF_EQUAL, "", "drop", word
+
+
+def _filter(first: list[_Step], client_ports: Collection[int]) -> bytes:
+    """Return a classic BPF program. The steps in `first` must find the TCP header."""
     steps = [
-        (_SKIP_IPV4_HEADER if has_ip_header else _SKIP_NOTHING, "", "", 0),
+        *first,
         (_LOAD_TCP_BYTE, "", "", 13),
         (_AND, "", "", _SYN | _ACK),
         (_IF_EQUAL, "", "drop", _SYN),

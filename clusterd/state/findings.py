@@ -24,6 +24,7 @@ from clusterd.state.replicated import Replicated
 PREFIX = "clusterd-findings-"
 UNREADY_KIND = "host-unready"
 """The kind of the findings that are no problems themselves; see `views.failover`."""
+CLOSED_PORT_KIND = "host-port-closed"
 _KIND = re.compile(r"host-[a-z-]{1,40}")
 """A less trusted member must not be able to report any other kind of problem."""
 _FIELD_MAX = 220

@@ -24,6 +24,8 @@ class PortHistory:
     """On the holder: a test of a node's own address is meaningful. None: unknown."""
     failing_since: float | None = None
     client_at: float | None = None
+    was_attempted: bool = False
+    """A client's SYN has reached the firewall since the tests began to fail."""
     tested_at: float = 0.0
     _is_excused: bool = False
 
@@ -35,6 +37,7 @@ class PortHistory:
         self._is_excused = self.has_clients(now)
         if arrives or self._is_excused:
             self.is_closed, self.is_comparable = False, own_arrives is not False
+            self.was_attempted = False
         else:
             self.is_closed |= self._is_confirmed(now, pause)
             self.is_comparable = self.is_closed or None
@@ -54,6 +57,11 @@ class PortHistory:
         """Note that no peer could test; what is already reported stays."""
         self.failing_since = None
 
+    @property
+    def refuses_clients(self) -> bool:
+        """Whether the port is known to be closed to clients, not only to the peers."""
+        return self.is_closed and self.was_attempted
+
     def has_clients(self, now: float, share: float = 1.0) -> bool:
         """Tell whether a client has connected, within that share of `CLIENT_MEMORY`."""
         since = self.client_at
@@ -68,6 +76,7 @@ class PortHistory:
     def _record(self, now: float, *, is_held: bool, arrives: bool) -> None:
         if arrives or is_held != self.is_held:
             self.failing_since = self.client_at = self.is_comparable = None
+            self.was_attempted = False
         if not arrives and self.failing_since is None:
             self.failing_since = now
         self.is_held, self.tested_at = is_held, now

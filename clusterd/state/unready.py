@@ -13,8 +13,14 @@ from clusterd.model.inheritance import ancestry
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource, primitives_of
 from clusterd.model.status import READINESS_AUTHOR, Hold, HoldKind, Status
-from clusterd.state.findings import UNREADY_KIND, Finding, reported_findings
+from clusterd.state.findings import (
+    CLOSED_PORT_KIND,
+    UNREADY_KIND,
+    Finding,
+    reported_findings,
+)
 from clusterd.state.name_lists import abbreviate
+from clusterd.state.readiness import listener_ports
 from clusterd.state.replicated import Replicated
 
 
@@ -34,17 +40,31 @@ def unready_finding(resource: ResourceName, cause: str) -> Finding:
 
 def unready_standbys(state: Replicated) -> list[Unready]:
     """Return the failed tests of running resources on nodes that do not run them."""
-    found = []
-    for node, finding in reported_findings(state):
-        if finding.kind != UNREADY_KIND:
-            continue
-        name = ResourceName(finding.what)
-        top = state.configuration.top_of(name)
-        if top is None or (state.is_remote(node) and _has_rules(state, top)):
-            continue  # A remote member does not know the parameters that rules set.
-        if (nodes := active_nodes(top, state)) and node not in nodes:
-            found.append(Unready(name, node, finding.cause))
+    found, reported = [], [*reported_findings(state)]
+    for node, finding in reported:
+        for name in affected_primitives(state.configuration, finding):
+            top = state.configuration.top_of(name)
+            if top is None or (state.is_remote(node) and _has_rules(state, top)):
+                continue  # A remote member does not know the parameters that rules set.
+            nodes, is_port = active_nodes(top, state), finding.kind == CLOSED_PORT_KIND
+            # A port that is closed on the holder too may be open to clients everywhere.
+            alike = (other for other, each in reported if each.text == finding.text)
+            if is_port and not nodes.isdisjoint(alike):
+                continue
+            if nodes and node not in nodes:
+                cause = finding.text if is_port else finding.cause
+                found.append(Unready(name, node, cause))
     return sorted(found)
+
+
+def affected_primitives(
+    configuration: Configuration, finding: Finding
+) -> set[ResourceName]:
+    """Return the primitives that could not take over on a node with this finding."""
+    if finding.kind == CLOSED_PORT_KIND:
+        ports = listener_ports(configuration).values()
+        return {each.address for each in ports if each.service == finding.what}
+    return {ResourceName(finding.what)} if finding.kind == UNREADY_KIND else set()
 
 
 def _has_rules(state: Replicated, top: Resource) -> bool:

@@ -4,7 +4,6 @@ from collections.abc import Iterable, Iterator
 from typing import cast
 
 from clusterd.model.names import NodeName
-from clusterd.state.activity import is_active
 from clusterd.state.documents import ProblemDocument, ProblemKind
 from clusterd.state.findings import (
     UNREADY_KIND,
@@ -14,7 +13,6 @@ from clusterd.state.findings import (
 )
 from clusterd.state.local_view import LocalView
 from clusterd.state.name_lists import abbreviate, with_node
-from clusterd.state.readiness import listener_ports
 from clusterd.state.replicated import Replicated
 from clusterd.views.problem_document import problem
 
@@ -27,7 +25,7 @@ def finding_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDoc
     found = [each for each in reported_findings(state) if each[0] != local.node]
     if not local.is_last_known:
         found += ((local.node, each) for each in local.findings)
-    return (_graded(state, each) for each in _merged(found))
+    return _merged(found)
 
 
 def own_finding_problems(local: LocalView) -> Iterator[ProblemDocument]:
@@ -38,20 +36,7 @@ def own_finding_problems(local: LocalView) -> Iterator[ProblemDocument]:
 def node_finding_problems(state: Replicated, node: NodeName) -> list[ProblemDocument]:
     """Return the findings of one node that the log has."""
     sources = findings_by_source(state, node).values()
-    merged = _merged((node, each) for found in sources for each in found)
-    return [_graded(state, each) for each in merged]
-
-
-def _graded(state: Replicated, found: ProblemDocument) -> ProblemDocument:
-    """Make a service's closed port an error on the node that has its address."""
-    if found["kind"] == "host-port-closed" and any(
-        is_active(state.status.of(NodeName(node), port.address))
-        for port in listener_ports(state.configuration).values()
-        if port.service == found["what"]
-        for node in found["nodes"]
-    ):
-        return {**found, "severity": "error"}
-    return found
+    return [*_merged((node, each) for found in sources for each in found)]
 
 
 def _merged(found: Iterable[tuple[NodeName, Finding]]) -> Iterator[ProblemDocument]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from clusterd.state.findings import Finding
+from clusterd.state.findings import CLOSED_PORT_KIND, Finding
 from clusterd.state.local_view import Link, Obstacle
 from clusterd.state.readiness import (
     CLOSED_PORTS_LABEL,
@@ -49,25 +49,29 @@ def port_hint(port: int, firewall: str, *, is_listener: bool) -> str:
 
 
 def port_findings(
-    closed: Iterable[tuple[int, ListenerPort | None]], firewall: str
+    closed: Iterable[tuple[int, ListenerPort | None, bool]], firewall: str
 ) -> list[Finding]:
-    """Return the findings for closed ports; None stands for the cluster."""
+    """Return the findings for closed ports; None stands for the cluster.
+
+    The third item tells whether the port has refused a client, which is an error.
+    """
     return [
         Finding(
-            "host-port-closed",
+            CLOSED_PORT_KIND,
             listener.service if listener else "cluster",
             port_text(port, listener).replace("`", ""),
             _CLOSED_CAUSE,
             port_hint(port, firewall, is_listener=bool(listener)),
+            is_error=refuses_clients,
         )
-        for port, listener in closed
+        for port, listener, refuses_clients in closed
     ]
 
 
 def peer_port_finding(peer: str, port: int) -> Finding:
     """Return the finding that a running peer's cluster port is closed to this node."""
     return Finding(
-        "host-port-closed",
+        CLOSED_PORT_KIND,
         "cluster",
         f"TCP port {port} of {peer} is closed to the daemon",
         f"{peer} is running, but drops or rejects connection attempts",

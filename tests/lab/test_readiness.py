@@ -37,6 +37,7 @@ import socket, sys, time
 from clusterd.host.syn_probe import SynWatch
 ip = sys.argv[1]
 probes, clients = SynWatch(ip), SynWatch(ip, [80, 85])
+attempts = SynWatch(ip, [80, 82, 85, 87], before_firewall=True)
 family = socket.AF_INET6 if ":" in ip else socket.AF_INET
 servers = [socket.create_server((ip, port), family=family) for port in (80, 85, 86)]
 socket.create_connection((ip, 85))
@@ -47,13 +48,15 @@ servers[0].setblocking(False)
 try:
     print(servers[0].accept())
 except BlockingIOError:
-    print(sorted(probes.ports()), sorted(clients.ports()))
+    print(sorted(probes.ports()), sorted(clients.ports()), sorted(attempts.ports()))
 """
 SEND = """
 import socket, sys
 from clusterd.host.syn_probe import send_syn
 for port in range(80, 85):
     send_syn(sys.argv[1], port)
+with socket.socket(socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET) as client:
+    assert client.connect_ex((sys.argv[1], 87))
 socket.create_connection((sys.argv[1], 86))
 """
 
@@ -149,7 +152,7 @@ def test_probe_sees_every_verdict_and_opens_no_connection(cluster, nodes, ip):
     _, target, sender = nodes
     for node, address in ((target, ip), (sender, f"{ip}1")) if ip else ():
         node.run(["ip", "address", "add", f"{address}/64", "dev", "eth0", "nodad"])
-    rules = ("82 drop", "83 reject", "84 reject with tcp reset")
+    rules = ("82 drop", "83 reject", "84 reject with tcp reset", "87 reject")
     set_rules(target, *(f"tcp dport {each}" for each in rules))
     log, ip = cluster.lab.directory / f"watch{ip}.log", ip or target.address
     watch = target.spawn([sys.executable, "-c", WATCH, ip], log)
@@ -158,7 +161,7 @@ def test_probe_sees_every_verdict_and_opens_no_connection(cluster, nodes, ip):
     sender.run([sys.executable, "-c", SEND, ip])
 
     assert watch.wait(TIMEOUT) == 0
-    assert log.read_text().splitlines()[-1] == "[80, 81] []"
+    assert log.read_text().splitlines()[-1] == "[80, 81] [] [87]"
 
 
 def test_validate_and_health_name_each_unready_node(cluster, nodes):
@@ -223,9 +226,10 @@ def test_status_names_closed_ports_until_they_are_open(cluster, nodes):
 
     await_closed(
         cluster,
-        "TCP port 80 of load balancer web is closed on n1, n2",
         "TCP port 7447 of the cluster is closed on n3",
+        "TCP port 80 of load balancer web is closed on n1, n2",
     )
+    assert cluster.status()["health"] == "DEGRADED"  # No client has tried yet.
     for node in nodes:
         set_rules(node)
     await_closed(cluster)

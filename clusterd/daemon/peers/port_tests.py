@@ -82,8 +82,9 @@ class PortTester:
         self._node = engine.identity.name
         self._histories: dict[Endpoint, PortHistory] = {}
         self._client_watches: dict[str, SynWatch] = {}
+        self._attempt_watches: dict[str, SynWatch] = {}
         self._position = 0
-        self._reported: set[tuple[int, ListenerPort | None]] | None = None
+        self._reported: set[tuple[int, ListenerPort | None, bool]] | None = None
         self._closed_peers: dict[NodeName, tuple[int, float]] = {}
         """The cluster port that each peer says is closed, and when it said so."""
 
@@ -169,6 +170,8 @@ class PortTester:
             if (endpoint in ports or endpoint in cluster)
             and len(state.full_members) > 1
         }
+        for each in histories.keys() & _seen(self._attempt_watches):
+            histories[each].was_attempted = True
         visited = [each for each in _seen(self._client_watches) if each in histories]
         for each in visited:
             histories[each].client_at = steady_time()
@@ -237,7 +240,7 @@ class PortTester:
         ports = listener_ports(self._engine.state().configuration)
         cluster = self._cluster_endpoints(self._node)
         closed = {
-            (each.port, ports.get(each))
+            (each.port, ports.get(each), history.refuses_clients)
             for each, history in self._histories.items()
             if history.is_closed and (each in ports or each in cluster)
         }
@@ -380,11 +383,14 @@ class PortTester:
         return found
 
     def _watch_clients(self, ports: Mapping[str, Collection[int]]) -> None:
-        while self._client_watches:
-            self._client_watches.popitem()[1].close()
+        for watches in (self._client_watches, self._attempt_watches):
+            while watches:
+                watches.popitem()[1].close()
         for ip in islice(ports, _TARGETS_MAX):
             with suppress(OSError):
                 self._client_watches[ip] = SynWatch(ip, ports[ip])
+                attempts = SynWatch(ip, ports[ip], before_firewall=True)
+                self._attempt_watches[ip] = attempts
 
 
 def _seen(watches: Mapping[str, SynWatch]) -> list[Endpoint]:

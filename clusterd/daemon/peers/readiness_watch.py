@@ -24,7 +24,7 @@ from clusterd.state.readiness import (
 )
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import in_maintenance, why_unmanaged
-from clusterd.state.unready import active_nodes, unready_finding
+from clusterd.state.unready import active_nodes, affected_primitives, unready_finding
 from clusterd.views.node_needs import Needs, periodic_needs
 
 PASS_INTERVAL = 15.0
@@ -105,7 +105,11 @@ class ReadinessWatch:
         validations = [each.validation for each in rejected if each.validation]
         await self._run_validations(validations[:VALIDATIONS_MAX])
         await self._inspect(state)
-        failed = {e.what for e in self._findings.current if e.kind == UNREADY_KIND}
+        failed = {
+            name
+            for finding in self._findings.current
+            for name in affected_primitives(state.configuration, finding)
+        }
         return tuple(e for e in names if e in failed or e in (self._failed or ()))
 
     async def _update_needs(self, state: Replicated) -> None:

@@ -49,3 +49,16 @@ def test_alarm_outlasts_a_move_and_a_missed_test():
     assert history.is_closed
     history.record_as_standby(40.0, arrives=True, is_comparable=None)
     assert not history.is_closed
+
+
+def test_clients_are_refused_only_if_one_has_tried_and_none_has_connected():
+    history = PortHistory()
+    fail_as_holder(history, 0.0, 10.0)
+    assert (history.is_closed, history.refuses_clients) == (True, False)
+
+    history.was_attempted = True
+    assert history.refuses_clients
+
+    history.client_at = 20.0
+    fail_as_holder(history, 20.0, 20.0 + CLIENT_MEMORY)
+    assert (history.is_closed, history.refuses_clients) == (True, False)

@@ -7,6 +7,7 @@ from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import CleanUp, Configure, SetAttributes, SetHold
 from clusterd.state.findings import Finding, findings_change
 from clusterd.state.readiness import Endpoint, listener_ports
+from clusterd.views.readiness import port_findings
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
@@ -136,15 +137,29 @@ def test_lb_show_has_a_closed_port_of_the_node_with_the_address(run, node, state
     assert ("port 80 is closed" in shown) == (state == "degraded")
 
 
-@pytest.mark.parametrize(("holder", "health"), [("n1", "DEGRADED"), ("n2", "FAILED")])
-def test_closed_port_is_an_outage_on_the_node_with_the_address(run, holder, health):
+@pytest.mark.parametrize(("is_refused", "health"), [(0, "DEGRADED"), (1, "FAILED")])
+def test_closed_port_is_an_outage_once_it_has_refused_a_client(run, is_refused, health):
     backend = cluster(BALANCER)
-    backend.commit(SetHold(hold=Hold(kind=HoldKind.PIN, node=holder, resource="web")))
+    (port,) = listener_ports(backend.state().configuration).values()
+    backend.commit(SetHold(hold=Hold(kind=HoldKind.PIN, node="n2", resource="web")))
     backend.settle()
 
-    report(backend, "n2", Finding("host-port-closed", "web", "port 80 is closed"))
+    report(backend, "n2", *port_findings([(80, port, bool(is_refused))], ""))
 
     assert run(backend, "status")[1].split()[1] == health
+
+
+@pytest.mark.parametrize("closed", [("n2", "n3"), ("n1", "n2", "n3")])
+def test_port_that_is_open_only_on_the_holder_prevents_a_failover(run, closed):
+    backend = cluster(BALANCER)
+    (port,) = listener_ports(backend.state().configuration).values()
+
+    for node in closed:
+        report(backend, node, *port_findings([(80, port, False)], ""))
+
+    shown = run(backend, "status")[1]
+    assert ("web cannot fail over" in shown) == ("n1" not in closed)
+    assert bool(run(backend, "move web n2 --dry-run")[0] == 7) == ("n1" not in closed)
 
 
 DATABASE = """
@@ -161,14 +176,3 @@ def test_database_port_is_tested_unless_members_have_addresses(members, ports):
     found = listener_ports(cluster(DATABASE % members).state().configuration)
 
     assert [*found] == [Endpoint("192.0.2.10", each) for each in ports]
-
-
-@pytest.mark.parametrize(("primary", "is_failed"), [("n1", False), ("n2", True)])
-def test_closed_port_of_a_primary_is_an_outage(run, primary, is_failed):
-    backend = cluster(DATABASE % "n1 n2")
-    backend.rate("redis", **{"n1": 1, "n2": 1, primary: 1000})
-    backend.settle()
-
-    report(backend, "n2", Finding("host-port-closed", "db", "port 6379 is closed"))
-
-    assert ("FAILED" in run(backend, "status")[1]) == is_failed

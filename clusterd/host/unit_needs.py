@@ -15,6 +15,7 @@ _CHANGE_PATHS = (
     *("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths"),
     *("MountImages", "ExtensionImages", "ExtensionDirectories"),
 )
+_PULL_IN = ("Requires", "Requisite", "Wants", "BindsTo", "RequiresMountsFor")
 _UNRESOLVED = frozenset("%$*?[\"'\\")
 _TRUE = ("1", "yes", "true", "on")
 
@@ -30,7 +31,7 @@ class UnitNeeds(NamedTuple):
 def unit_needs(name: str) -> UnitNeeds:
     """Return what a service cannot start without; nothing if it cannot be read."""
     try:
-        settings = _service_settings(name)
+        settings = _settings(name)
     except OSError:
         return UnitNeeds()
     if any(map(settings.get, _CHANGE_PATHS)):
@@ -41,6 +42,11 @@ def unit_needs(name: str) -> UnitNeeds:
     files = settings.get("EnvironmentFile", []) + _last(settings, "WorkingDirectory")
     is_dynamic = any(each.lower() in _TRUE for each in _last(settings, "DynamicUser"))
     users = [] if is_dynamic else _last(settings, "User")
+    pulled = (
+        e for key in _PULL_IN for line in settings.get(key, ()) for e in line.split()
+    )
+    if not all(each.endswith((".target", ".socket")) for each in pulled):
+        files = users = []  # Another unit may create them.
     return UnitNeeds(
         programs=tuple(e for e in programs if e.startswith("/") and _is_literal(e)),
         files=tuple(e for e in files if e.startswith("/") and _is_literal(e)),
@@ -56,8 +62,8 @@ def _is_literal(value: str) -> bool:
     return _UNRESOLVED.isdisjoint(value)
 
 
-def _service_settings(name: str) -> dict[str, list[str]]:
-    """Return the values of each key in `[Service]`. An empty one resets its key."""
+def _settings(name: str) -> dict[str, list[str]]:
+    """Return the values in `[Unit]` and `[Service]`. An empty one resets its key."""
     settings: dict[str, list[str]] = {}
     for file in _files(name):
         text, section = file.read_text(errors="replace"), ""
@@ -67,7 +73,7 @@ def _service_settings(name: str) -> dict[str, list[str]]:
             key, separator, value = (each.strip() for each in line.partition("="))
             if line.startswith("["):
                 section = line
-            elif separator and section == "[Service]":
+            elif separator and section in ("[Unit]", "[Service]"):
                 settings[key] = [*settings.get(key, ()), value] if value else []
     return settings
 

@@ -136,18 +136,23 @@ class ReadinessTester:
 def _unit_problems(needs: Needs, mounts: tuple[str, ...]) -> Iterator[str]:
     """Test what the resource's systemd unit names; yield "" for what is there.
 
-    Paths outside `INSTALLED` are left out, because another unit may provide them.
+    What another unit or an earlier resource may provide is left out.
     """
     for program in needs.programs:
         standard, _, name = program.name.rpartition(":")
         if program.kind is ProgramKind.UNIT or standard in ("systemd", "service"):
             found = unit_needs(name)
-            programs = (each for each in found.programs if each.startswith(INSTALLED))
+            programs = filter(_is_installed, found.programs)
             yield from (program_problem(each, "", mounts) for each in programs)
-            files = (each for each in found.files if each.startswith(INSTALLED))
-            yield from (file_problem(each, mounts) for each in files)
-            for user in found.users if needs.is_independent else ():
-                yield _absence(Program(ProgramKind.USER, user))
+            if needs.is_independent:
+                files = filter(_is_installed, found.files)
+                yield from (file_problem(each, mounts) for each in files)
+                yield from (_absence(Program(ProgramKind.USER, e)) for e in found.users)
+
+
+def _is_installed(path: str) -> bool:
+    """Tell whether a path is in `INSTALLED`, and no link leads out of there."""
+    return path.startswith(INSTALLED) and os.path.realpath(path).startswith(INSTALLED)
 
 
 def _absence(needed: Program) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from clusterd.daemon.engine.finding_reporter import FindingReporter
 from clusterd.host.clock import steady_time
 from clusterd.model.format_changes import PERIODIC_READINESS_FORMAT
-from clusterd.model.load_balancer import LoadBalancer
+from clusterd.model.load_balancer import LoadBalancer, PoolMember
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.node.load_balancers.comparison import (
     check_spread,
@@ -116,8 +116,18 @@ class StandbyProxyWatch:
 
 def _pools_down(balancer: LoadBalancer, found: ProxyStatistics) -> set[str]:
     """Return the pools in which some server fails its check, and none passes."""
-    states: dict[str, set[str]] = {each.name: set() for each in balancer.pools}
+    states: dict[str, set[str]] = {
+        pool.name: set()
+        for pool in balancer.pools
+        if not any(map(_may_follow_address, pool.members))
+    }
     for row in found.rows:
         if row.proxy in states and row.name != "FRONTEND":
             states[row.proxy].add(row.status.partition(" ")[0])
     return {pool for pool, each in states.items() if each - {"MAINT"} == {"DOWN"}}
+
+
+def _may_follow_address(member: PoolMember) -> bool:
+    """Tell whether a member is on the proxy's own node, and may start with a move."""
+    address = member.address
+    return address in ("localhost", "::1") or address.startswith("127.")

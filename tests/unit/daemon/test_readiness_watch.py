@@ -187,6 +187,8 @@ def test_running_resource_is_not_validated(tmp_path):
         ("User=absent\nDynamicUser=yes", "", ""),
         ("User=app-%i\nEnvironmentFile=/run/absent", "", ""),
         ("EnvironmentFile=/etc/absent", "", "/etc/absent does not exist"),
+        ("EnvironmentFile=/etc/absent\n[Unit]\nRequires=render.service", "", ""),
+        ("User=absent\n[Unit]\nWants=a.target", "", "user absent does not exist"),
     ],
 )
 def test_what_a_unit_needs_is_tested(tmp_path, monkeypatch, unit, drop_in, cause):
@@ -198,6 +200,18 @@ def test_what_a_unit_needs_is_tested(tmp_path, monkeypatch, unit, drop_in, cause
     (tmp_path / "app.service.d/own.conf").write_text(f"[Service]\n{drop_in}\n")
 
     assert node.after(2).get("app", "") == cause
+
+
+def test_files_of_a_unit_may_come_from_an_earlier_resource(tmp_path, monkeypatch):
+    units = {"first": "{agent: systemd:first}", "app": "{agent: systemd:app}"}
+    node = Standby(tmp_path, units, GROUP)
+    monkeypatch.setattr(unit_files, "RUNTIME_UNIT_DIRECTORY", tmp_path)
+    monkeypatch.setattr(unit_files, "UNIT_DIRECTORIES", (tmp_path,))
+    for name in units:
+        text = "[Service]\nEnvironmentFile=/etc/absent\n"
+        (tmp_path / f"{name}.service").write_text(text)
+
+    assert node.after(2) == {"first": "/etc/absent does not exist"}
 
 
 def test_deleted_managed_file_is_reported(tmp_path):

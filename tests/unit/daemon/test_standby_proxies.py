@@ -13,8 +13,8 @@ CAUSE = "the proxy there has no usable member in web/http"
 
 
 class Node:
-    def __init__(self, *, is_holder=False):
-        self.cluster = Cluster(text("members: [10.0.0.1:80]", resources=""))
+    def __init__(self, *, is_holder=False, member="10.0.0.1:80"):
+        self.cluster = Cluster(text(f"members: [{member}]", resources=""))
         (self.holder,) = self.cluster.where("web")
         name = next(each for each in NODES if (each == self.holder) == is_holder)
         self.now, self.polls, self.states = 0.0, 0, ["UP"]
@@ -61,6 +61,13 @@ def test_pool_that_the_holder_cannot_serve_either_is_no_fault_of_the_standby():
     node.states = ["DOWN"]
     node.cluster.proxy(node.holder).down.add("http/10.0.0.1:80")
     node.cluster.world.run(5.1)
+
+    assert node.after(4) == {}
+
+
+def test_member_on_the_loopback_address_may_start_only_with_a_move():
+    node = Node(member="127.0.0.1:81")
+    node.states = ["DOWN"]
 
     assert node.after(4) == {}
 

@@ -25,7 +25,7 @@ from clusterd.model.resource import (
 )
 from clusterd.model.result import ExitCode
 from clusterd.model.score import INFINITY
-from clusterd.model.status import HoldKind
+from clusterd.model.status import HoldKind, NodeHistory
 from clusterd.state.activity import promoted_nodes
 from clusterd.state.bans import is_banned, is_promotion_banned
 from clusterd.state.documents import ProtectionDocument, ResourceDocument
@@ -127,10 +127,7 @@ def failover_obstacles(
         yield Obstacle(resource="the cluster", cause=general.cause, hint=general.hint)
     unfenced = _unfenced(state, protection)
     unready = {(e.resource, e.node): e.cause for e in unready_standbys(state)}
-    has_errors = bool(unready) or any(
-        each.last_failure and each.last_failure.code in _HARD_ERRORS
-        for each in state.status.history.values()
-    )
+    has_errors = bool(unready) or any(map(_error, state.status.history.values()))
     found = [
         (resource, document, not unfenced.isdisjoint(names_within(resource)))
         for resource, document in zip(
@@ -428,7 +425,17 @@ def _mandatory_colocations(configuration: Configuration) -> list[Colocation]:
 
 def _hard_error(primitive: Primitive, node: NodeName, state: Replicated) -> str:
     history = state.status.of(node, primitive.name)
-    failure = history.last_failure if history else None
-    if failure is None or failure.code not in _HARD_ERRORS:
+    error = _error(history) if history else ""
+    return error and f"{primitive.name} ({primitive.agent}) {error}"
+
+
+def _error(history: NodeHistory) -> str:
+    """Describe a failure that the next start on that node would probably repeat."""
+    failure, start = history.last_failure, history.last_start
+    if failure is None:
         return ""
-    return f"{primitive.name} ({primitive.agent}) {_HARD_ERRORS[failure.code]}"
+    if failure.code in _HARD_ERRORS:
+        return _HARD_ERRORS[failure.code]
+    has_started = start is not None and start.finished_wall >= failure.finished_wall
+    is_start = failure.operation == "start" and not failure.was_interrupted
+    return "failed to start" if is_start and not has_started else ""

@@ -63,6 +63,21 @@ def site(request, tmp_path):
     assert server.faults == []
 
 
+def test_failed_starts_on_all_standbys_are_reported_until_a_cleanup(site):
+    site.backend.failing |= {(each, "nginx", "start") for each in site.standbys}
+
+    site.run(f"standby {site.home} --yes --no-wait")
+    site.server.on_loop(site.backend.settle)
+    site.run(f"online {site.home} --yes --no-wait")
+    site.server.on_loop(site.backend.settle)
+
+    cause = f"nginx (ocf:test:Dummy) failed to start on {', '.join(site.standbys)}"
+    assert cause in " ".join(site.run("status").stdout.split())
+    site.run("cleanup nginx --yes --no-wait")
+    site.server.on_loop(site.backend.settle)
+    assert site.problems() == {}
+
+
 @pytest.mark.parametrize(
     ("site", "affected"),
     [

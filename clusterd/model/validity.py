@@ -12,3 +12,5 @@ class Validity(NamedTuple):
     """The seconds for which the part that expires first was issued."""
     ends_with_issuer: bool = False
     """That part is the certificate of an issuer, further up in the chain."""
+    is_renewed: bool = False
+    """It has replaced one of a similar lifetime, so its renewal is taken as routine."""

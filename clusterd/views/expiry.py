@@ -33,7 +33,7 @@ ATTRIBUTE = "clusterd-expiry"
 WARNING_DAYS = 14
 """ACME clients renew 30 days before the end, so this leaves them time to retry."""
 _SHORTEST_WARNING = 3 * 86_400.0
-"""Seconds, whatever the lifetime: the warning must outlast a weekend."""
+"""Seconds, unless the file is renewed routinely: the warning must outlast a weekend."""
 _REPORTED_MAX = 500
 _LAST_WALL = 253_402_300_799.0
 """The end of the year 9999, and of what `datetime` can represent."""
@@ -105,13 +105,31 @@ def expiry_report(
     state: Replicated, node: NodeName, found: Mapping[PemFile, Validity], now: float
 ) -> AttributeChange | None:
     """Return the change that publishes what `node` has read; None if the log has it."""
-    due = [(file, each) for file, each in found.items() if _verdict(each, now)]
+    reports = _reports(state).values()
+    due = [
+        (file, _with_renewal(each, [e[file] for e in reports if file in e]))
+        for file, each in found.items()
+        # A short-lived file is always published, so that its renewal can be recognized.
+        if _verdict(each, now) or each.lifetime < 4 * _SHORTEST_WARNING
+    ]
     due.sort(key=lambda each: (each[1].expires_wall, each[0]))
     value = json.dumps(due[:_REPORTED_MAX]) if due else None
     kind = AttributeKind.PRIVATE
     if value == attributes_of(state.status, node, kind).get(ATTRIBUTE):
         return None
     return AttributeChange(node=node, name=ATTRIBUTE, kind=kind, value=value)
+
+
+def _with_renewal(new: Validity, known: list[Validity]) -> Validity:
+    """Mark a file that follows one of a similar lifetime, or that a node has marked."""
+    is_renewed = any(
+        each.is_renewed
+        if each.expires_wall == new.expires_wall
+        else each.expires_wall < new.expires_wall
+        and new.lifetime / 2 <= each.lifetime <= 2 * new.lifetime
+        for each in known
+    )
+    return new._replace(is_renewed=is_renewed)
 
 
 def _read_reports(state: Replicated) -> dict[NodeName, dict[PemFile, Validity]]:
@@ -123,9 +141,9 @@ def _read_reports(state: Replicated) -> dict[NodeName, dict[PemFile, Validity]]:
             with suppress(ValueError, TypeError):  # Any agent can set an attribute.
                 found[member.name] = {
                     PemFile(*file): Validity(
-                        float(begin), float(end), float(span), flag
+                        float(begin), float(end), float(span), *flags[:2]
                     )
-                    for file, (begin, end, span, flag, *_) in json.loads(own[ATTRIBUTE])
+                    for file, (begin, end, span, *flags) in json.loads(own[ATTRIBUTE])
                 }
     return found
 
@@ -178,7 +196,8 @@ def _verdict(validity: Validity, now_wall: float) -> tuple[Severity, str] | None
         return "error", "has expired"
     if now_wall < validity.begins_wall:
         return "error", "is not valid yet"
-    if left <= _SHORTEST_WARNING or is_expiring(left, validity.lifetime, WARNING_DAYS):
+    is_soon = left <= _SHORTEST_WARNING and not validity.is_renewed
+    if is_soon or is_expiring(left, validity.lifetime, WARNING_DAYS):
         return "warning", f"expires in {days_text(left)}"
     return None
 
@@ -195,7 +214,8 @@ def _problem(
         cause = f"it is valid from {format_utc(validity.begins_wall)}"
     else:
         part = "an issuer's certificate in it" if validity.ends_with_issuer else "it"
-        cause = f"{part} is valid until {format_utc(validity.expires_wall)}"
+        verb = "is" if now_wall < validity.expires_wall else "was"
+        cause = f"{part} {verb} valid until {format_utc(validity.expires_wall)}"
     hint = f"renew it, then: clusterctl secret set {file.name}"
     if not file.is_secret:
         hint = f"renew the file on {abbreviate(sorted(found))}"

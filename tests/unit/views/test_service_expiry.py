@@ -157,9 +157,22 @@ def test_cause_says_that_it_is_the_issuer_that_has_expired(site):
 
     (problem,) = site.status()["problems"]
     assert problem["cause"] == (
-        "an issuer's certificate in it is valid until 2023-11-13 22:13 UTC"
+        "an issuer's certificate in it was valid until 2023-11-13 22:13 UTC"
     )
     assert problem["next"].endswith("clusterctl secret set pem")
+
+
+def test_short_lived_certificate_is_no_problem_once_it_is_being_renewed(site):
+    site.store("pem", pem(0.9, begin=-0.1))
+    assert site.verdict()[0] == "DEGRADED"
+
+    for begin in (-0.05, 0):
+        site.store("pem", pem(begin + 1, begin=begin))
+        site.store("staff", pem(90))  # The nodes report again.
+        assert site.verdict() == ("OK", [])
+
+    site.backend.wall += 0.8 * DAY
+    assert site.verdict()[0] == "DEGRADED"
 
 
 def test_valid_files_add_nothing_to_the_log(site):

@@ -394,7 +394,7 @@ TEST_ALERT = PeerCall(
     response=_displayed(dict[str, str]),
     on_full=Callers.FULL,
     on_remote=Callers.NOBODY,
-    needs_leader=True,
+    needs_leader=False,
     timeout=40.0,  # Above the timeout of one delivery.
 )
 """The result has each target's error, which is empty if it has accepted the alert."""

@@ -20,6 +20,7 @@ from clusterd.views.alerts.senders import (
 from clusterd.wire.peer_calls import TEST_ALERT, AlertTest, Failure
 
 methods = MethodGroup("Alerts")
+_TOO_OLD = "that node cannot send a test alert until it runs version 0.6.0"
 
 
 @methods.add("alert-test", Role.OPERATE, witness_may_not="send a test alert")
@@ -47,6 +48,8 @@ async def _send(
     context: RequestContext, alert: Primitive, *, all_nodes: bool
 ) -> list[DeliveryDocument]:
     state, current = context.state(), sender(context.state(), alert)
+    if not (live := context.backend.live()).has_majority:
+        current = live.node  # Without quorum, each node sends for itself.
     allowed = [e.name for e in state.full_members if may_send(state, alert, e.name)]
     nodes = [each for each in allowed if all_nodes or each == current]
     if not nodes:
@@ -60,8 +63,10 @@ async def _send(
         mails = (each for each in targets_of(params) if each.startswith("mail_to"))
         names = dict(zip(mails, mail_addresses(params), strict=True))
         errors = {"": result.text} if isinstance(result, Failure) else result
+        # A daemon that does not know the request responds with an empty object.
+        why = _TOO_OLD if targets_of(params) else "it has no receiver there"
         found += (
             {"alert": alert.name, "node": node, "receiver": names.get(k, k), "error": v}
-            for k, v in (errors or {"": "it has no receiver there"}).items()
+            for k, v in (errors or {"": why}).items()
         )
     return found

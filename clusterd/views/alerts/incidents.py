@@ -32,6 +32,7 @@ from clusterd.views.alerts.subjects import (
     subject_of,
 )
 from clusterd.views.incident_rules import GATHER, QUIET, RELATED, REMOTES
+from clusterd.views.proxy_names import with_proxy_names
 from clusterd.views.status import described_entry
 
 RECOVERY = 120.0
@@ -200,7 +201,9 @@ def _subject(key: str, problem: Problem, state: Replicated) -> str:
     document = problem["document"]
     if document.get("kind", "").startswith(_INDEPENDENT):
         return key
-    return subject_of(document, state)
+    subject = subject_of(document, state)
+    # Nothing is started until a restore is confirmed.
+    return "restore" if state.awaits_confirmation and not is_node(subject) else subject
 
 
 def _is_acute(problem: Problem) -> bool:
@@ -249,21 +252,29 @@ def _marks(found: Problems, state: Replicated) -> dict[str, Problem]:
 
 
 def _rank(problem: Problem) -> tuple[bool, ...]:
-    """Order problems for the headline: an outage, then a node, then an error."""
+    """Order problems for the headline: a restore, an outage, an error, then a node."""
     document = problem["document"]
     is_error = document["severity"] == "error"
-    is_cause = document.get("kind") in ("no-quorum", "node-down", "restart-loop")
-    return bool(document.get("outage")), is_error, is_cause
+    kind, is_outage = document.get("kind"), bool(document.get("outage"))
+    is_cause = kind in ("no-quorum", "node-down", "restart-loop")
+    return kind == "restore-unconfirmed", is_outage, is_error, is_cause
 
 
 def _begin(
     key: str, added: dict[str, _New], active: Problems, state: Replicated, subject: str
 ) -> Change:
-    """Report the problems that still exist, or those that did if all have ended."""
+    """Report the problems that still exist, or those that did if all have ended.
+
+    An outage is reported even if it is over, unless it was that of a node's failover.
+    """
     seen = {name: each.problem for name, each in added.items()}
-    found = {name: each for name, each in seen.items() if name in active} or seen
     first = next(iter(seen))  # `_assign` puts the problems of nodes first.
     about = subject or _subject(first, seen[first], state)
+    found = {
+        name: each
+        for name, each in seen.items()
+        if name in active or (each["document"].get("outage") and not is_node(about))
+    } or seen
     causes = [e for k, e in found.items() if _subject(k, e, state) == about]
     entry: Problem = {
         **max(found.values(), key=_rank),
@@ -286,6 +297,9 @@ def _message(
     moves: list[str] = []
     if phase == "resolved":
         title = entry.get("title") or document["text"]
+        if document.get("kind") == "earlier-failure" and not entry.get("title"):
+            name = with_proxy_names(document["what"], state.configuration)
+            title = f"{name} has not failed again"
         text = f"resolved: {title}{_listed('remaining', others)}"
     else:
         failovers, moves = _failovers(entry.get("subject", key), began_wall, state)

@@ -1,7 +1,10 @@
 """`events: incidents`: the messages for faults in a cluster with the real scheduler."""
 
+from dataclasses import replace
+
 import pytest
 
+from clusterd.model.restore import RestoreRecord
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import HoldKind
 from clusterd.state.command import Record
@@ -100,6 +103,30 @@ def test_problem_that_outlasts_the_return_of_a_node_gets_its_own_incident(site):
         "resolved: node n3 is offline; remaining: lb is bad",
         "warning: lb is bad",
     ]
+
+
+def test_restore_and_the_resources_that_it_keeps_stopped_are_one_incident(site):
+    backend = site.backend
+    restored = RestoreRecord(members=(), fingerprint="")
+    backend.replicated = replace(backend.replicated, restored=restored)
+    site.added = [_problem("resource-not-running", each) for each in ("job", "pages")]
+    (text,) = site.tell(100)
+    assert text.startswith("error: restored from a backup")
+
+    backend.replicated = replace(backend.replicated, restored=None)
+    site.added = []
+
+    assert len(site.tell(100)) == 1
+    assert site.phases() == ["opened", "resolved"]
+
+
+def test_outage_that_ends_before_the_message_is_its_title(site):
+    outage = _problem("pool-unavailable", "lb", severity="error", text="lb is down")
+    site.added = [_problem("pool-degraded", "lb"), {**outage, "outage": True}]
+    site.tell(6)
+    del site.added[1]
+
+    assert site.tell(30) == ["error: lb is down; also: lb is bad"]
 
 
 def test_single_crash_is_reported_and_resolved_without_a_cleanup(site):

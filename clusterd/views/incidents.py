@@ -63,6 +63,8 @@ class _Incident:
     """The nodes that its causes are about."""
     failed: dict[str, list[float]] = field(default_factory=dict)
     """By service, the times of its failures."""
+    cleaned_wall: float = 0.0
+    """When a cleanup ended its series of failures."""
     failed_stops: set[tuple[str, str]] = field(default_factory=set)
     """The nodes and primitives whose stop has failed, and has not succeeded since."""
 
@@ -85,6 +87,13 @@ class _Incident:
         if entry["node"] and is_cause(entry):
             self.nodes.add(entry["node"])
 
+    def note_cleanup(self, entry: HistoryDocument) -> None:
+        """End the series of failures early, if the cleanup is that of its service."""
+        service, walls = next(iter(self.failed.items()), (None, []))
+        is_meant = walls and service_of_entry(entry) in ("", service)
+        if is_meant and self.cleaned_wall < walls[-1]:
+            self.cleaned_wall = min(entry["at_wall"], failures_end(walls))
+
 
 def incidents(
     entries: Iterable[HistoryDocument], status: StatusDocument | None = None
@@ -104,6 +113,8 @@ def incidents(
             incident = _Incident()
             found.append(incident)
         incident.add(entry)
+        for each in found if entry["kind"] == "cleanup" else ():
+            each.note_cleanup(entry)
         if entry["kind"] not in (*_WITHOUT_CONSEQUENCES, QUORUM_REGAINED):
             latest = incident
     found = _merge_quorum_losses(_merge_retries(found))
@@ -244,8 +255,14 @@ def _continues(entry: HistoryDocument, incident: _Incident) -> bool:
     if is_retry and (node, primitive_of(entry)) in incident.failed_stops:
         return True
     if kind == "failed" and is_cause(entry):
-        walls = incident.failed.get(service_of_entry(entry))
-        return walls is not None and wall <= failures_end(walls) + QUIET
+        service, walls = next(iter(incident.failed.items()), (None, []))
+        if service != service_of_entry(entry):
+            return False  # It only failed at the same time as that of the incident.
+        is_cleaned = incident.cleaned_wall >= walls[-1]
+        return (
+            wall
+            <= (incident.cleaned_wall if is_cleaned else failures_end(walls)) + QUIET
+        )
     if kind == "observed" and "severity" in entry:
         first = incident.entries[0]
         is_alike = first["kind"] == kind and first.get("service") == entry.get(
@@ -310,7 +327,7 @@ def _document(incident: _Incident, now_wall: float) -> IncidentDocument:
         "why": "" if cause["cause"] in cause["text"] else cause["cause"],
         "author": cause["author"],
         "failures": sum(each["kind"] == "failed" for each in entries),
-        "transitions": sorted(incident.transitions),
+        "transitions": sorted(incident.transitions, key=lambda each: (len(each), each)),
         "entries": sorted(entries, key=lambda each: each["at_wall"]),
         "severity": severity,
         "subjects": subjects,

@@ -419,7 +419,7 @@ def described_entry(entry: HistoryEntry, state: Replicated) -> HistoryDocument:
     """Return a history entry with what the current configuration says about it."""
     document, configuration = history_document(entry), state.configuration
     name = entry.resource or next(iter(document["subjects"]), "")
-    if entry.kind in ("failed", "notification-failed", "observed") and name:
+    if entry.kind in ("failed", "notification-failed", "observed", "cleanup") and name:
         document["service"] = service_of(name, state)
     if (title := with_proxy_names(name, configuration)) != name:
         document["title"] = title

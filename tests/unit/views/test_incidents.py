@@ -51,6 +51,21 @@ def test_different_causes_are_separate_incidents() -> None:
     assert _kinds(events) == [["standby", "decided", "stopped"], ["failed", "decided"]]
 
 
+def test_later_failure_joins_neither_another_service_nor_a_cleaned_series() -> None:
+    events = [
+        _entry(1, "failed", resource="proxy"),
+        _entry(1.1, "failed", resource="web"),
+        _entry(30, "failed", resource="web"),
+        _entry(35, "cleanup", resource="web", author="alice"),
+        _entry(60, "failed", resource="web"),
+        _entry(70, "failed", resource="proxy"),
+    ]
+
+    found = [[e["at_wall"] for e in each["entries"]] for each in incidents(events)]
+
+    assert found == [[1, 1.1, 70], [30], [35], [60]]
+
+
 def test_one_request_or_fault_with_several_targets_is_one_incident() -> None:
     events = [
         _entry(1, "standby", author="alice", node="n1"),

@@ -227,7 +227,9 @@ async def _avoid_unready(
             return await _avoid_unready(
                 context, replace(change, commands=(aimed,)), unready
             )
-    raise last_home_error("; ".join(describe_unready(failing)))
+    raise last_home_error(
+        "; ".join(describe_unready(failing)), "the service will probably be interrupted"
+    )
 
 
 def _failing_starts(

@@ -29,6 +29,7 @@ from clusterd.wire.peer_calls import RETEST
 
 PLAN_WAIT = 10.0
 """Seconds after which the approximation replaces the plan."""
+_REPORT_WAIT = 1.0
 _SENTENCES_MAX = 4
 _TRANSITIONS_MAX = 4
 """A start may have to wait for a later transition, as after a promotion."""
@@ -61,13 +62,14 @@ async def require_other_home(
     verb = "is the only node" if len(nodes) == 1 else "are the only nodes"
     text = f"{where} {verb} that can run {', '.join(stranded)} now"
     raise last_home_error(
-        "; ".join([text, *describe_unready(unready)][:_SENTENCES_MAX])
+        "; ".join([text, *describe_unready(unready)][:_SENTENCES_MAX]),
+        "resources with no other node will stop",
     )
 
 
-def last_home_error(text: str) -> RequestRefusedError:
+def last_home_error(text: str, risk: str) -> RequestRefusedError:
     """Return the refusal that `--override last-home` skips."""
-    hint = "use --override=last-home to proceed; resources with no other node will stop"
+    hint = f"use --override=last-home to proceed; {risk}"
     return request_error("E-LAST-HOME", text, hint, Exit.NOT_SAFE)
 
 
@@ -98,7 +100,13 @@ async def confirmed_unready(
         with suppress(TimeoutError):
             async with asyncio.timeout(left / 4):
                 names |= (await context.backend.gather(RETEST, names)).results
-    return [each for each in found if each.resource in names[each.node]]
+    confirmed = [each for each in found if each.resource in names[each.node]]
+    repaired = set(found).difference(confirmed)
+    with suppress(TimeoutError):  # The preview reads the results from the log.
+        async with asyncio.timeout(_REPORT_WAIT):
+            while repaired and repaired.intersection(unready_standbys(context.state())):
+                await context.backend.changed(context.state().index)
+    return confirmed
 
 
 async def _stranded_by_plan(

@@ -94,8 +94,9 @@ def _explain_closed_handshake(local: LocalNode) -> str:
     except CertificateError as error:
         return f"the peer rejects this node's certificate: {error.text}"
     return (
-        "connection closed during the TLS handshake: the peer rejects this node's "
-        "certificate (different cluster or wrong clock), or is not a cluster member"
+        "connection closed during the TLS handshake: the peer is stopping, is not a "
+        "cluster member, or rejects this node's certificate (different cluster or "
+        "wrong clock)"
     )
 
 

@@ -184,8 +184,12 @@ def _move_change(
         return Change(commands=(started,), summary=(summary,))
     move = started.move
     sources = frozenset([move.source] if move.source else [])
+    top_of = state.configuration.top_of
     unready = (
-        e for e in unready_successors(sources, state) if move.node in (None, e.node)
+        each
+        for each in unready_successors(sources, state)
+        if move.node in (None, each.node)
+        and top_of(each.resource) is top_of(move.resource)
     )
     warnings = (f"warning: {each}" for each in describe_unready(unready))
     return Change(

@@ -182,7 +182,9 @@ def _footer(found: SimulationDocument, *, shows_steps: bool) -> Line:
         text = _count(steps)
     recheck = found["recheck_at"]
     later = (
-        f" The scheduler would run again at {_format_utc(recheck)}." if recheck else ""
+        f" The next rule or failure timeout is due at {_format_utc(recheck)}."
+        if recheck
+        else ""
     )
     return line(text + later)
 

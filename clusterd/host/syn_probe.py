@@ -61,12 +61,11 @@ class SynWatch:
         self._ipv6_header = _IPV6_HEADER_BYTES if before_firewall else 0
         if before_firewall:
             kind = socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
-            self._socket = socket.socket(socket.AF_PACKET, kind)
-            address = "", _ETH_P_IP if self._is_ipv4 else _ETH_P_IPV6
+            protocol = socket.htons(_ETH_P_IP if self._is_ipv4 else _ETH_P_IPV6)
+            self._socket = socket.socket(socket.AF_PACKET, kind, protocol)
         else:
             kind = socket.SOCK_RAW | socket.SOCK_NONBLOCK
             self._socket = socket.socket(_family(ip), kind, socket.IPPROTO_TCP)
-            address = ip, 0
         try:
             first = [*_tcp_to(ip)] if before_firewall else []
             skip = _SKIP_IPV4_HEADER if self._is_ipv4 else _SKIP_BYTES
@@ -75,7 +74,8 @@ class SynWatch:
             buffer = ctypes.create_string_buffer(code)
             program = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, program)
-            self._socket.bind(address)
+            if not before_firewall:
+                self._socket.bind((ip, 0))
             self.ports()  # These arrived before the filter.
         except OSError:
             self.close()

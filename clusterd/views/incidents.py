@@ -121,18 +121,21 @@ def incidents(
     now_wall = max((each.ends for each in found), default=0.0)
     if status is not None:
         now_wall = status["now_wall"]
-        for entry in _current_quorum_loss(status):
+        last = max((e["index"] for each in found for e in each.entries), default=0)
+        for entry in _current_quorum_loss(status, max(last, status["index"]) + 1):
             found.append(_Incident())
             found[-1].add(entry)
     return [_document(each, now_wall) for each in found]
 
 
-def _current_quorum_loss(status: StatusDocument) -> Iterator[HistoryDocument]:
-    """Yield an entry if the node of `status` has no quorum, with an unused index."""
+def _current_quorum_loss(
+    status: StatusDocument, index: int
+) -> Iterator[HistoryDocument]:
+    """Yield an entry if the node of `status` has no quorum, with the unused `index`."""
     for each in status["problems"]:
         if problem_kind(each) == "no-quorum" and "planned" not in each:
             yield {
-                "index": status["index"] + 1,
+                "index": index,
                 "at_wall": status["now_wall"],
                 "kind": NO_QUORUM,
                 "text": f"{status['node']} has no quorum, so it knows no later events",

@@ -164,7 +164,8 @@ class Trial:
             is_failed = site.status["health"] == "FAILED" and any(
                 each.get("outage") for each in problems
             )
-            if outage <= FAILED_AFTER or is_failed:
+            is_excused = bool(self._case.item.unseen_outage and problems)
+            if outage <= FAILED_AFTER or is_failed or is_excused:
                 self._wrong_since.pop(service.name, None)
             elif now > self._wrong_since.setdefault(service.name, now) + _LAG:
                 self._violate(f"{service.name} is down for 30 s, but not FAILED")

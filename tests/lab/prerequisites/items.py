@@ -33,7 +33,7 @@ from tests.lab.prerequisites.web_services import (
 
 
 def _items(service, page, **rows):
-    """Return an item for each row: a quote, a fault, and optionally `unseen`."""
+    """Return an item for each row: a quote, a fault, and optionally what is unseen."""
     return [
         Item(f"{service.name}-{name.replace('_', '-')}", (service,), page, *row)
         for name, row in rows.items()
@@ -192,6 +192,8 @@ DATABASES = [
         client_rule=(
             "unless `pg_hba.conf` is the same on all nodes",
             then(edited(_HBA, "sed -i '/^host shop/d'"), _RELOAD_POSTGRES),
+            "",
+            "a rule in the primary's `pg_hba.conf` rejects them",
         ),
         secret=("Store a password for the replication", lost_secret("postgres")),
         directory=(

@@ -51,6 +51,8 @@ class Item:
     fault: Fault
     unseen: str = ""
     """If only a start shows the fault: the production checklist's words for it."""
+    unseen_outage: str = ""
+    """If only the client sees the outage: the production checklist's words for it."""
 
 
 class Case(NamedTuple):

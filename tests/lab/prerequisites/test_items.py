@@ -25,6 +25,7 @@ def test_checklist_has_a_drill_for_exactly_the_faults_that_only_a_start_shows():
         each.unseen for each in ITEMS if each.unseen
     }
     assert all("`clusterctl " in drill for _, _, drill, _ in rows)
+    assert all(each.unseen_outage in words(" ".join(lines)) for each in ITEMS)
 
 
 @pytest.mark.parametrize("items", SITES.values(), ids=SITES)

@@ -68,7 +68,9 @@ def refused_login(settings: Settings, socket: str) -> "Iterator[str]":
 def blocked_ports(peer: Member, ports: "Sequence[int]") -> "Iterator[str]":
     """Yield a problem if a firewall keeps this node from a member's ports."""
     blocked = [str(port) for port in ports if not _is_reachable(peer.address, port)]
-    if blocked:
+    if blocked and not _address(peer):
+        yield f"the address {peer.address} of {peer.name} does not resolve on this node"
+    elif blocked:
         yield (
             f"{peer.name} could not rejoin from this node: a firewall blocks its port"
             f" {', '.join(blocked)}"

@@ -116,6 +116,8 @@ class Trial:
         self._reported_since = None
         self._wrong_since = {}
         self._is_awaiting_cut = False
+        self._promised = self._services
+        """The services without a problem, which must therefore survive a power cut."""
         self._lost_node, self._cut_at = None, 0.0
         self.result = Result(case.id)
 
@@ -135,6 +137,7 @@ class Trial:
                 self.result.outcome = "reported"
             else:
                 self._is_awaiting_cut = True
+                self._promised = [e for e in self._services if not site.problems(e)]
                 power_cuts.join(self)
         finally:
             self._repaired = max(self._began, self._repaired)
@@ -179,7 +182,7 @@ class Trial:
         self._lost_node, self._cut_at = host.name, since
         self._repaired = time.monotonic()
         self.result.outcome = "failed over"
-        if not self.is_served(since):
+        if not all(self._site.is_served(each, since) for each in self._promised):
             self.result.outcome = "did not fail over"
             self._violate("no problem after two minutes, but no service after the cut")
 

@@ -73,6 +73,7 @@ COUPLED_REMOTES_MAX = 32
 """Remote members in the main plan above which `config apply` warns."""
 TOTAL_STEPS_MAX = 500_000
 """Steps for all patterns and names together above which `config apply` warns."""
+_NEW_AGENTS = ("Redis", "Route")
 _NEW_PARAMETERS = {
     "Alert": ("ca_file", "recipient"),
     "ApiService": ("server_cert",),
@@ -258,19 +259,19 @@ def check_agent_features(
         for each in new.primitives()
         if each.agent.provider == "clusterd"
         for params in possible_params(new, each)
-        for feature in _new_features(each.agent.type, params)
+        for feature in new_agent_features(each.agent.type, params)
     }
     return add_diagnostics(
         loaded, text, file, Code.BAD_VALUE, list(errors), _FINALIZE_HINT
     )
 
 
-def _new_features(agent: str, params: Mapping[str, str]) -> list[str]:
+def new_agent_features(agent: str, params: Mapping[str, str]) -> list[str]:
     """Name what a resource uses of the additions of `AGENT_FEATURES_FORMAT`."""
     found = [name for name in _NEW_PARAMETERS.get(agent, ()) if name in params]
     if agent == "Alert" and INCIDENTS in params.get("events", "").split():
         found.append(f"events: {INCIDENTS}")
-    return ["clusterd:Route"] if agent == "Route" else found
+    return [f"clusterd:{agent}"] if agent in _NEW_AGENTS else found
 
 
 def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) -> Loaded:

@@ -68,7 +68,7 @@ def surface():
         _other_commands(),
         _python_names(),
         _schemas(),
-        _agents(),
+        shipped_agents(),
         _real_node(),
         _api(),
         _routes(),
@@ -194,7 +194,7 @@ def _keys(path, schema, root, within=()):
         yield from _keys(path + step, inner, root, within)
 
 
-def _agents():
+def shipped_agents():
     """Yield the shipped agents with their parameters, defaults and actions."""
     for agent in AGENTS.iterdir():
         if agent.is_file() and os.access(agent, os.X_OK):

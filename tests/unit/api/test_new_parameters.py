@@ -1,10 +1,13 @@
-"""Agent parameters that a member of the previous release would refuse or ignore."""
+"""Agents and parameters that a member of format 5 would lack, refuse or ignore."""
 
 from dataclasses import replace
 
 import pytest
 
+from clusterd.api.config_checks import new_agent_features
 from clusterd.state.formats import FORMAT_5
+from tests.compat.release import FIFTH
+from tests.compat.surface import shipped_agents
 from tests.fakes.lbaas import Lbaas
 
 
@@ -30,3 +33,17 @@ def test_new_parameter_is_refused_until_the_upgrade_is_finalized(agent, old, new
     assert errors(old) == []
     (error,) = errors(f"{old}, {new}")
     assert f"`{name}` needs a finalized upgrade" in error
+
+
+def test_each_agent_and_parameter_that_format_5_lacks_is_known():
+    released = FIFTH.fixture("surface")
+    for subject, names, _ in shipped_agents():
+        kind, _, agent = subject.partition(" ")
+        if kind != "agent":
+            continue
+        parameters = dict.fromkeys((e for e in names if " " not in e), "")
+        expected = [f"clusterd:{agent}"]
+        if subject in released:
+            expected = sorted(parameters.keys() - released[subject]["has"])
+
+        assert new_agent_features(agent, parameters) == expected

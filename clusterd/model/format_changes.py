@@ -194,9 +194,9 @@ OUTDATED_SERVERS_FORMAT = 6
 """Any instance can add servers to `outdated` in its replication record. Before, one
 that was restored from a backup still counted as having its commits."""
 AGENT_FEATURES_FORMAT = 6
-"""Every node has the agent `Route`, `events: incidents` of `Alert`, and the agents'
-parameters of 0.6.0. Before, they are refused: an old node would send no alert for that
-value, and would stop a resource with an unknown parameter on every node."""
+"""Every node has the agents and agent parameters of 0.6.0, and `events: incidents` of
+`Alert`. Before, they are refused: an old node would send no alert for that value, and
+would stop a resource with an unknown parameter on every node."""
 PERIODIC_READINESS_FORMAT = 6
 """Each full member keeps testing whether it could start the resources, and reports the
 failures as findings. Before, it does not: an old daemon would list them as problems."""
@@ -209,3 +209,6 @@ are not: an old daemon would refuse the whole query."""
 SOURCE_IP_PORT_FORMAT = 6
 """A pool can have the algorithm `source-ip-port`. Before, it is refused: an old daemon
 cannot read that value."""
+MEMBER_VERSION_FORMAT = 6
+"""A member's `version` follows a reload, and the finalizing of an upgrade. Before, it
+changes only when the member comes online."""

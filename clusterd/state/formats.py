@@ -15,6 +15,7 @@ from clusterd.model.api_balancer import AddressRange, BalancerApiSettings
 from clusterd.model.configuration import Configuration, OperationDefaults, Properties
 from clusterd.model.format_changes import (
     CLUSTER_ID_FORMAT,
+    MEMBER_VERSION_FORMAT,
     SELF_RESET_FORMAT,
     SOURCE_IP_PORT_FORMAT,
 )
@@ -108,6 +109,9 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
     changed = with_format(state, command.format)
     if state.format < FORMAT_3 <= changed.format:
         changed = replace(changed, is_upgraded=True)
+    if changed.format >= MEMBER_VERSION_FORMAT:
+        for each in changed.full_members:  # A remote member may be behind.
+            changed = changed.with_member(replace(each, version=command.version))
     text = f"upgrade to {command.version} finalized"
     event = entry("finalized", text, command.wall, author=command.author)
     return accept(changed, event)

@@ -4,7 +4,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.fencing import CONFIRMED_BY, FencingState
-from clusterd.model.format_changes import INCIDENT_HISTORY_FORMAT, SELF_RESET_FORMAT
+from clusterd.model.format_changes import (
+    INCIDENT_HISTORY_FORMAT,
+    MEMBER_VERSION_FORMAT,
+    SELF_RESET_FORMAT,
+)
 from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
 from clusterd.model.status import NodeHistory
 from clusterd.state.absences import absence_periods
@@ -215,6 +219,8 @@ def _readmit_online(
         watchdog=command.watchdog,
         watchdog_caveat=command.watchdog_caveat,
     )
+    if state.format >= MEMBER_VERSION_FORMAT:
+        updated = replace(updated, version=command.version)
     state = state.with_member(updated)
     if member.boot == command.boot:
         return state, accepted

@@ -21,7 +21,7 @@ from clusterd.state.command import (
     SetVote,
     TakeOver,
 )
-from clusterd.state.formats import FORMAT_2
+from clusterd.state.formats import FORMAT, FORMAT_2, FORMAT_5
 from clusterd.state.reply import Refusal
 from tests.unit.state.log import DB, N1, N2, N3, VIP, WEB, Log, admitted, joined
 
@@ -329,3 +329,15 @@ def test_version_that_cannot_read_the_log_may_not_join(number, old, new):
 
     assert "cannot read this cluster's Raft log" in reply.text
     log.accepted(replace(join, version=new))
+
+
+def test_version_follows_a_finalized_upgrade_and_each_later_reload(log: Log) -> None:
+    log.state = replace(log.state, format=FORMAT_5)
+    log.accepted(Admit(node=N1, boot="n1-boot/2", version="0.6.0"))
+    assert log.member(N1).version == ""
+
+    log.accepted(Finalize(format=FORMAT, version="0.6.0"))
+    assert [each.version for each in log.state.members] == ["0.6.0", "0.6.0"]
+
+    log.accepted(Admit(node=N2, boot="n2-boot/2", version="0.6.1"))
+    assert [each.version for each in log.state.members] == ["0.6.0", "0.6.1"]

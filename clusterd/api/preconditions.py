@@ -8,6 +8,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import canonical_link, links_of
 from clusterd.state.local_view import LocalView
+from clusterd.state.membership import DESTROY_HINT
 from clusterd.state.replicated import Replicated, voting
 
 
@@ -27,7 +28,7 @@ def require_quorum_after_leave(live: LocalView) -> None:
         f"cannot leave: without {live.node}, {left}",
         "first start or remove the unreachable voters: clusterctl node remove NAME"
         if remaining
-        else "use --override=quorum to leave anyway",
+        else DESTROY_HINT,
         Exit.NOT_SAFE,
     )
 

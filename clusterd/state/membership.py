@@ -45,6 +45,7 @@ from clusterd.state.reply import (
     unknown_node,
 )
 
+DESTROY_HINT = "to delete the whole cluster: clusterctl cluster destroy"
 _MAY_STILL_BE_UP = (Proof.LEASE, Proof.RELEASED)
 """After these proofs the node may still be up and running unleased resources."""
 
@@ -503,13 +504,15 @@ def check_remaining_voters(without: str, members: Iterable[Member]) -> Refused |
     """Refuse a change that would leave no quorum or no possible coordinator."""
     voters = voting(members)
     online = [each for each in voters if each.state is MemberState.ONLINE]
+    if not voters:
+        return not_safe(f"{without}, no voter would remain", hint=DESTROY_HINT)
     if 2 * len(online) > len(voters):
         if any(not each.is_witness for each in online):
             return None
         return not_safe(
             f"{without}, all online voters would be witnesses (vote-only nodes), which"
             " cannot be the coordinator (Raft leader)",
-            hint="to delete the whole cluster: clusterctl cluster destroy",
+            hint=DESTROY_HINT,
         )
     return not_safe(
         f"{without}, only {len(online)} of {len(voters)} voters would be online: no"

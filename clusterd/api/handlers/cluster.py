@@ -134,14 +134,14 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
         context.require_quorum()
         require_quorum_after_leave(live)
     is_alone = not live.has_majority or bool(live.diverged)
-    if "last-home" not in override and not is_alone:
-        await require_other_home(context, frozenset({live.node}))
     left = [each for each in state.full_members if each.name != live.node]
-    if left and not (is_alone or live.is_remote):
+    if not (is_alone or live.is_remote):
         # The removal would be refused only after the resources have stopped.
         refusal = check_remaining_voters(f"without {live.node}", left)
         if refusal is not None:
             raise from_refusal(refusal)
+    if "last-home" not in override and not is_alone:
+        await require_other_home(context, frozenset({live.node}))
     leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
     reply = require_accepted(await context.await_change(leaving))
     return {

@@ -320,3 +320,17 @@ def test_leave_that_would_leave_only_witnesses_is_refused_before_draining(
 
     assert (dry, real.code, server.backend.replicated) == (real, 7, before)
     assert "clusterctl cluster destroy" in real.stderr
+
+
+def test_only_node_cannot_leave_and_is_told_to_destroy(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
+    state = server.backend.replicated
+    server.backend.replicated = before = replace(state, members=state.members[:1])
+    leave = "cluster leave --yes"
+
+    for refused in console(server.path, tmp_path, leave, f"{leave} --override quorum"):
+        assert refused.code == 7
+        assert "no voter would remain" in refused.stderr
+        assert "clusterctl cluster destroy" in refused.stderr
+    assert server.backend.replicated == before

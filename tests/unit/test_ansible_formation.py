@@ -284,3 +284,21 @@ def test_no_sequence_of_runs_and_faults_gives_two_clusters():
         unexplored |= set(_successors(*world)) - seen
 
     assert len(seen) == 3 ** len(ALL)  # Each host is outside, wiped or a member.
+
+
+@pytest.mark.parametrize(
+    ("config", "is_refused"),
+    [
+        ("cluster: {name: shop}", True),
+        ("cluster: {name: web}", False),
+        ("cluster: {name: '${site}'}", False),
+        ("resources: {}", False),
+        ("cluster: [", False),
+        ("", False),
+    ],
+)
+def test_configuration_must_not_rename_the_cluster(config, is_refused):
+    plan = decide("web", [empty(name) for name in ALL], config=config)
+
+    assert (plan.founder is None) == is_refused
+    assert any("names the cluster shop" in each for each in plan.errors) == is_refused

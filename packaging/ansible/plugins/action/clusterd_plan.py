@@ -19,7 +19,7 @@ from ansible_collections.clusterd.ha.plugins.plugin_utils.formation import (
 
 
 class ActionModule(ActionBase):
-    """Takes `cluster`, `listed`, `witnesses`, and the `results` of asking each host."""
+    """Takes `cluster`, `config`, `listed`, `witnesses`, and each host's `results`."""
 
     def run(
         self, tmp: None = None, task_vars: dict[str, Any] | None = None
@@ -42,7 +42,9 @@ class ActionModule(ActionBase):
                 )
             )
         is_check_mode = bool(self._task.check_mode)
-        plan = decide(args["cluster"], hosts, is_check_mode=is_check_mode)
+        plan = decide(
+            args["cluster"], hosts, config=args["config"], is_check_mode=is_check_mode
+        )
         if plan.sponsor is None:
             return {"failed": True, "msg": "\n".join(plan.errors)}
 

@@ -12,6 +12,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
+import yaml
+
 MANUAL = "/usr/share/doc/clusterd/docs/howto"
 REPLACE = f"{MANUAL}/replace-a-dead-node.md"
 PEER_PORT = 7447
@@ -77,7 +79,13 @@ class Plan:
     """After these steps, every listed host is a member."""
 
 
-def decide(cluster: str, hosts: Sequence[Host], *, is_check_mode: bool = False) -> Plan:
+def decide(
+    cluster: str,
+    hosts: Sequence[Host],
+    *,
+    config: str = "",
+    is_check_mode: bool = False,
+) -> Plan:
     """Return the plan for `hosts`, of which at least one is not a witness."""
     if errors := [*_missing_answers(hosts, is_check_mode=is_check_mode)]:
         return Plan(errors=errors)
@@ -87,6 +95,7 @@ def decide(cluster: str, hosts: Sequence[Host], *, is_check_mode: bool = False) 
     for check in (
         _duplicate_names([*members, *(host for host in newcomers if host.is_in_play)]),
         _different_clusters(members),
+        _other_configured_name(cluster, config),
         _wrong_cluster_name(cluster, members),
         _only_witnesses(members),
         _reinstalled_hosts(newcomers, members),
@@ -162,12 +171,25 @@ def _different_clusters(members: Sequence[Host]) -> Iterator[str]:
         )
 
 
+def _other_configured_name(cluster: str, config: str) -> Iterator[str]:
+    """Refuse a configuration that would rename the cluster and so stop the next run."""
+    try:
+        name = yaml.load(config, yaml.BaseLoader)["cluster"]["name"]  # noqa: S506  # Only strings.
+    except (yaml.YAMLError, KeyError, TypeError):
+        return  # clusterd reports what is wrong with the file.
+    if name != cluster and "${" not in name:
+        yield (
+            f"clusterd_name is {cluster}, but clusterd_config names the cluster {name}."
+            " Make them equal"
+        )
+
+
 def _wrong_cluster_name(cluster: str, members: Sequence[Host]) -> Iterator[str]:
     if members and (actual := members[0].answer.cluster) != cluster:
         yield (
             f"the cluster of {_names(members)} is named {actual}, not {cluster}."
-            " Correct the inventory or clusterd_name, which must also equal the name in"
-            f" clusterd_config, or run: clusterctl cluster rename {cluster}"
+            " Correct the inventory or clusterd_name, or run: clusterctl cluster rename"
+            f" {cluster}"
         )
 
 

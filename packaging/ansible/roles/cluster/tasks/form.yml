@@ -13,6 +13,7 @@
 - name: Decide what to do
   clusterd.ha.clusterd_plan:
     cluster: "{{ clusterd_name }}"
+    config: "{{ clusterd_config }}"
     listed: "{{ _clusterd_listed }}"
     witnesses: "{{ _clusterd_witnesses }}"
     results: "{{ _clusterd_answers.results }}"

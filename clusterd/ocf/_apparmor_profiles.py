@@ -36,10 +36,6 @@ class Profile:
     file: Path
     local_file: Path
 
-    def has_local_rule(self, rule: str) -> bool:
-        """Tell whether the file for a site's rules has this line."""
-        return rule in map(str.strip, _read(self.local_file).splitlines())
-
 
 def enforcing_profile(program: str) -> Profile | None:
     """Return the profile that confines the executable at this path, if one does."""

@@ -136,9 +136,8 @@ class Service:
             await_ready(process, is_ready, self._call)
         except Failed as error:
             # Only the default log is known to hold nothing from earlier starts.
-            is_default = what.log == self.log
-            output = _log_end(self.log, _LOG_SEARCHED_BYTES) if is_default else ""
-            note_run(what.argv, None if is_default and not output else output)
+            size = _LOG_SEARCHED_BYTES if what.log == self.log else 0
+            note_run(what.argv, _log_end(self.log, size))
             raise Failed(f"{error}{self._hint(what.log, old_tail)}") from None
         return process
 

@@ -6,7 +6,6 @@ wrapper gives the real program the effect of a denial.
 
 import os
 import re
-import shutil
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,7 +14,6 @@ import pytest
 from clusterd.model.load_balancer import Listener, Pool
 from tests.agents.declared_proxy import HAPROXY, needs_haproxy, new_proxy
 from tests.agents.runner import AGENTS, Resource
-from tests.lab.galera import skip_reason
 from tests.lab.howto.page import section
 
 _HIDDEN = ("/sys/kernel/security", "/etc/apparmor.d")
@@ -51,7 +49,7 @@ def confined(resource, name, script):
 
 def documented_remedy(name, resource):
     """Return the rule and the file of the manual, as an error has them."""
-    row = rf"^\| `{name}` \| (`.*`) \| `(.*)` \|$"
+    row = rf"^\| `{name}` \| (`.*`) \| `(.*)` \|"
     rule, file = re.search(row, section("install.md", "AppArmor"), re.M).groups()
     rule = rule.replace("/run/resource-agents", str(resource.directory))
     return f"add {rule} to {file}, and run `apparmor_parser -r /etc/apparmor.d/{name}`"
@@ -87,54 +85,17 @@ def test_validation_of_a_written_configuration_uses_the_state_directory():
         assert list(resource.directory.iterdir()) == []
 
 
-@pytest.mark.skipif(bool(skip_reason()), reason=skip_reason())
-def test_galera_reports_a_denied_log_before_its_start(tmp_path):
-    options = f"[mariadbd]\ndatadir={tmp_path}/data\nbinlog_format=ROW\n"
-    (tmp_path / "my.cnf").write_text(options)
-    parameters = {"members": "node1=127.0.0.1", "config": str(tmp_path / "my.cnf")}
-    resource = Resource(
-        agent=AGENTS / "Galera", directory=tmp_path / "run", parameters=parameters
-    )
-    rule = tmp_path / "apparmor.d/local/mariadbd"
-    server = shutil.which("mariadbd", path="/usr/sbin:/usr/bin")
-    script = (
-        f'[ -p /dev/stdout -o -e {rule} ] || exec >/dev/null 2>&1\nexec {server} "$@"'
-    )
-    resource, program = confined(resource, "mariadbd", script)
-    resource = resource.having(binary=program, socket=str(tmp_path / "socket"))
-
-    denied = resource.run("validate-all", level=10)
-    unused = resource.having(log_file=f"{tmp_path}/log").run("validate-all", level=10)
-    rule.touch()
-    allowed = resource.run("validate-all", level=10)
-
-    assert denied.reason == (
-        f"AppArmor's profile `mariadbd` denies {program} its log:"
-        f" {documented_remedy('mariadbd', resource)}"
-    )
-    assert (unused.code, allowed.code) == (0, 0), allowed.reason
-    assert list(resource.directory.glob("*.log")) == []
-
-
-def test_process_that_fails_with_an_empty_log_is_explained_until_it_has_the_rule(
-    tmp_path,
-):
+def test_process_that_fails_with_an_empty_log_is_not_blamed_on_apparmor(tmp_path):
     resource = Resource(
         agent=AGENTS / "Process", directory=tmp_path / "run", parameters={}
     )
     resource, program = confined(resource, "shop", "exit 1")
     resource = resource.having(command=program)
-    rule = f"{resource.directory}/*.log w,"
 
     try:
-        without = resource.run("start").reason
-        (tmp_path / "apparmor.d/local/shop").write_text(f"  {rule}\n")
-        with_rule = resource.run("start").reason
+        assert resource.run("start").reason.endswith("exited with status 1")
     finally:
         resource.run("stop")
-
-    assert f"may deny it its log: add `{rule}` to /etc/apparmor.d/local/shop" in without
-    assert with_rule.endswith("exited with status 1")
 
 
 def test_script_that_is_denied_a_file_names_it(tmp_path):

@@ -1,7 +1,7 @@
 """Under enforcing AppArmor profiles, the errors name rules that are sufficient.
 
 The profiles are this test's own. Like those of distributions, they lack the agents'
-state directory.
+state directory and /srv.
 """
 
 import json
@@ -40,7 +40,7 @@ RULES = {
   capability,""",
 }
 PREPARE = """
-systemctl disable --now haproxy mariadb
+systemctl disable --now haproxy mariadb.socket mariadb
 printf '[mariadbd]\\nbinlog_format=ROW\\ninnodb_buffer_pool_size=16M\\n' \\
     >/etc/mysql/mariadb.conf.d/90-lab.cnf
 systemd-run python3 -m http.server --bind 203.0.113.101 --directory /var/lib/misc 8080
@@ -55,10 +55,6 @@ EMULATED = {"operation-defaults": {"meta": {"timeout": "300s"}}}
 LISTENER = {"port": 443, "tls": "secret:pem", "members": ["203.0.113.101:8080"]}
 BALANCER = {
     "load-balancers": {"web": {"address": ADDRESS, "listeners": {"https": LISTENER}}}
-}
-GALERA = {
-    "resources": {"mariadb": {"agent": "clusterd:Galera", "params": {"members": "n1"}}},
-    "clones": {"db": {"resource": "mariadb", "promotable": True}},
 }
 APPLY = "clusterctl config apply /srv/site.yaml --yes --wait --timeout 500s"
 _REMEDY = re.compile(r"add `([^`]+)` to (\S+), and run `([^`]+)`")
@@ -91,6 +87,7 @@ def configure(host, configuration):
 def follow_the_error(host, name, command):
     """Run a command that must fail, and carry out the remedy in its error."""
     error = " ".join(host.run(f"! {command} 2>&1").split())
+    print(error)  # noqa: T201
     assert f"AppArmor's profile `{name}`" in error
     rule, file, reload = _REMEDY.search(error).groups()
     assert f"| `{name}` | `{rule}` | `{file}` |" in section("install.md", "AppArmor")
@@ -129,13 +126,26 @@ def test_load_balancer_serves_tls_and_reloads_with_the_named_rule(host):
     assert_confined_without_denials(host, "haproxy")
 
 
-def test_galera_writes_its_log_with_the_named_rule(host):
-    validate = "clusterctl agent validate ocf:clusterd:Galera members=n1 --level 10"
+def galera(**params):
+    server = {"agent": "clusterd:Galera", "params": {"members": "n1", **params}}
+    clone = {"resource": "mariadb", "promotable": True}
+    return {"resources": {"mariadb": server}, "clones": {"db": clone}}
 
-    follow_the_error(host, "mariadbd", validate)
 
-    host.run(validate)
-    configure(host, GALERA)
+def test_galera_needs_a_rule_only_for_a_data_directory_of_its_own(host):
+    log = "cat /run/resource-agents/mariadb*.log"
+    host.run("dmesg --clear")
+    configure(host, galera())
     host.run(APPLY)
-    assert "ready for connections" in host.run("cat /run/resource-agents/mariadb*.log")
+    assert "ready for connections" in host.run(log)
+    assert_confined_without_denials(host, "mariadbd")
+
+    configure(host, {})
+    host.run(APPLY)
+    host.run("cp -a /var/lib/mysql /srv/mysql")
+    configure(host, galera(datadir="/srv/mysql"))
+    follow_the_error(host, "mariadbd", f"{{ {APPLY}; clusterctl status --problems; }}")
+
+    host.run("clusterctl cleanup db --yes --wait --timeout 500s")
+    assert "--datadir=/srv/mysql" in host.run("pgrep -ax mariadbd")
     assert_confined_without_denials(host, "mariadbd")

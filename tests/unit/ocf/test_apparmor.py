@@ -81,12 +81,13 @@ def test_rules_belong_in_the_first_local_include(policy, body, file):
 class Shop(Agent):
     program = Text(help="")
     says = Text(help="")
+    more = Text(help="")
     reason = Text(help="")
     operations = offers(Operation("start", timeout=20))
 
     def start(self):
         if self.program:
-            run_command([self.program, self.says], 10)
+            run_command([self.program, self.says, self.more], 10)
         raise Failed(self.reason or self.says)
 
 
@@ -111,7 +112,7 @@ def start(policy, tmp_path, capsys):
 def test_denial_names_the_profile_the_rule_and_the_file(start):
     assert start(says="/state/a.cfg: Permission denied", reason="no start") == (
         "no start; AppArmor's profile `shop` confines /shop and may be the cause: add"
-        " `/state/** rwlk,` to /apparmor.d/local/own, and run"
+        " `/state/{,**} rwlk,` to /apparmor.d/local/own, and run"
         " `apparmor_parser -r /apparmor.d/shop`"
     )
 
@@ -123,6 +124,12 @@ def test_rule_for_another_path_is_taken_only_from_the_public_reason(start):
     hidden = start(says=says, reason="hidden")
     assert "add a rule for the denial in the audit or kernel log to" in hidden
     assert "/srv" not in hidden
+
+
+def test_denial_in_a_data_directory_gets_a_rule_for_all_of_it(start):
+    says = "Can't create test file '/srv/db/a' (Errcode: 13 \"Permission denied\")"
+
+    assert "add `/srv/db/{,**} rwlk,` to" in start(says=says, more="--datadir=/srv/db/")
 
 
 def test_other_failures_and_other_programs_are_not_blamed_on_apparmor(start):

@@ -26,7 +26,7 @@ _BUILD_TOOLS = ("pip==", "setuptools==")
 _MANUAL = (
     *("[A-Z]*.md", "LICENSE", "docs/**/*.md", "docs/images/*", "docs/reference/*.json"),
     *("resource_agents/README.md", "clusterd/ocf/README.md"),
-    "clusterd/builtin_agents/README.md",
+    *("clusterd/builtin_agents/README.md", "packaging/ansible/README.md"),
 )
 _WRITE_SYSTEM_FILES = """
 import sys

@@ -35,7 +35,7 @@ from clusterd.state.readiness import (
     mount_points,
 )
 from clusterd.state.replicated import Replicated
-from clusterd.state.unready import unready_standbys
+from clusterd.state.unready import active_nodes, unready_standbys
 from clusterd.views.health import Finding, check_documents
 from clusterd.views.node_needs import new_subnet_needs, program_needs
 from clusterd.views.readiness import MANAGER_HINT, port_hint, port_text, program_text
@@ -45,6 +45,7 @@ REMOTES_MAX = 32
 """Remote members that are asked about a configuration; `cluster health` asks all."""
 _TIME_SHARE = 0.5
 _PROGRAM_HINT = "correct that, or ban the resource from those nodes"
+_INVALID_HINT = "the change would stop a running resource; correct the parameter"
 _SUBNET_HINT = "correct the address; if it is routed to the nodes, set `nic`"
 _UNCHECKED_HINT = (
     "to check on the node itself: clusterctl agent validate AGENT NAME=VALUE..."
@@ -153,6 +154,7 @@ async def warn_unready_nodes(
 ) -> Loaded:
     """Warn about the online nodes that could not take over a configured resource.
 
+    Invalid parameters are an error if the resource, or its group or clone, is running.
     Only for role `admin`: any other could learn which files a node has.
     """
     state, new = context.backend.state(), loaded.configuration
@@ -168,6 +170,10 @@ async def warn_unready_nodes(
         survey.ask(context, nodes, state.configuration),
         validate_changes(context, changed, state.configuration, [*nodes, *absent]),
     )
+    if errors := dict.fromkeys(_invalid_changes(changed, results)):
+        return add_diagnostics(
+            loaded, text, file, Code.BAD_PARAMETER, errors, _INVALID_HINT
+        )
     problems = _without_weaker_advice(survey.problems(), results)
     explained = {(e.resource, node) for e, found in problems.items() for node in found}
     unexplained = {key: results[key] for key in sorted(results.keys() - explained)}
@@ -179,6 +185,18 @@ async def warn_unready_nodes(
             loaded, text, file, Code.UNREADY, [message], hint, Severity.WARNING
         )
     return loaded
+
+
+def _invalid_changes(
+    state: Replicated, results: Mapping[tuple[ResourceName, NodeName], ValidationResult]
+) -> Iterator[str]:
+    """Yield the objections to parameters that would stop a service on every node."""
+    finished = {key: each for key, each in results.items() if each.is_finished}
+    valid = {name for (name, _), each in finished.items() if not each.is_invalid}
+    for (name, _), result in finished.items():
+        top = state.configuration.top_of(name)
+        if name not in valid and top is not None and active_nodes(top, state):
+            yield f"resource `{name}`: {result.reason}"
 
 
 def _without_weaker_advice(

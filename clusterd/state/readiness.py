@@ -152,6 +152,8 @@ class ValidationResult:
 
     is_finished: bool
     reason: str = ""
+    is_invalid: bool = False
+    """The agent has rejected the parameters themselves, not this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

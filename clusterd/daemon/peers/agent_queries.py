@@ -14,6 +14,7 @@ from clusterd.daemon.engine.base import AnyEngine
 from clusterd.executor.inputs import AgentExited
 from clusterd.model.agent import REPORT, AgentName
 from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.result import ExitCode
 from clusterd.model.secrets import SecretMasker, secret_values
 from clusterd.model.status import Operation
 from clusterd.state.agent_reports import (
@@ -141,6 +142,7 @@ async def validate_resources(
             results[position] = ValidationResult(
                 is_finished=exited.status is not None,
                 reason="" if exited.status == 0 else _reason(call, exited),
+                is_invalid=exited.status == ExitCode.NOT_CONFIGURED,
             )
 
     with suppress(TimeoutError):

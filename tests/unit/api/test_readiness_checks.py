@@ -127,6 +127,32 @@ def test_objections_of_agents_are_warnings_grouped_by_reason(served):
     ]
 
 
+@pytest.mark.parametrize(
+    ("name", "rejecting", "is_refused"),
+    [("old", "n1 n2 n3", True), ("old", "n1 n2", False), ("new", "n1 n2 n3", False)],
+)
+def test_invalid_parameter_is_an_error_if_it_would_stop_a_running_resource(
+    served, name, rejecting, is_refused
+):
+    def validate(node, _):
+        is_invalid = node in rejecting.split()
+        reason = "`ip` is reserved" * is_invalid
+        return (
+            ValidationResult(is_finished=True, reason=reason, is_invalid=is_invalid),
+        )
+
+    text = "resources: {old: {agent: clusterd:VIP, params: {ip: 192.0.2.9}}}"
+    assert ask(served, "config-apply", text=text)["ok"]
+    served.backend.validate = validate
+
+    text = text.replace("old", name).replace(".9", ".0")
+    response = ask(served, "config-apply", text=text)
+
+    assert response["ok"] is not is_refused
+    assert response["changed"] is not is_refused
+    assert "`ip` is reserved" in str(response["diagnostics"])
+
+
 def test_missing_program_is_not_reported_again_as_an_objection(served):
     asked = record_validations(served, lambda _: "executable not found")
 

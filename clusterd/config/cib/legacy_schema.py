@@ -95,7 +95,8 @@ def _fallback(
 ) -> tuple[Block, ...]:
     """Return the options in `names` as defaults with the lowest precedence."""
     return tuple(
-        replace(block, score="-INFINITY", pairs=pairs)
+        # With its own id, `cib-bootstrap-options` would come first.
+        replace(block, id=f"{block.id}-defaults", score="-INFINITY", pairs=pairs)
         for block in options
         if (pairs := tuple((names[k], v) for k, v in block.pairs if k in names))
     )

@@ -2,8 +2,9 @@
 
 import pytest
 
+from clusterd.config.cib.convert import import_cib
 from clusterd.model.cib import Block, Cib, CibPrimitive
-from tests.unit.config.cib.texts import DUMMY, cib
+from tests.unit.config.cib.texts import DUMMY, cib, text_of
 
 
 def option(name: str, value: str) -> str:
@@ -55,6 +56,21 @@ def test_default_options_become_lowest_precedence_defaults() -> None:
         ("-INFINITY", ()),
     ]
     assert read.options[0].pairs == ()
+
+
+def test_defaults_win_over_an_old_option_in_the_bootstrap_options() -> None:
+    options = option("default-resource-stickiness", "100")
+    defaults = """<rsc_defaults><meta_attributes id="d">
+        <nvpair id="s" name="resource-stickiness" value="5"/>
+        </meta_attributes></rsc_defaults>"""
+
+    text = text_of(
+        attributes='validate-with="pacemaker-1.2"',
+        options=options.replace('"o"', '"cib-bootstrap-options"'),
+        more=defaults,
+    )
+
+    assert import_cib(text).configuration.resource_defaults.stickiness == 5
 
 
 def test_default_action_timeout_becomes_operation_default() -> None:

@@ -86,9 +86,13 @@ def read_statements(data: bytes) -> list[Statement]:
         # Only a comment may be in another encoding.
         text = decode(data, "surrogateescape" if b"\0" not in data else "replace")
     lines = list(_logical_lines(text))
-    for line, each in lines:
-        is_statement = each.split()[0].lower() in _KEYWORDS
-        if not is_statement and (advice := describe_command(each)):
+    others = [
+        (n, each) for n, each in lines if each.split()[0].lower() not in _KEYWORDS
+    ]
+    for line, each in others:
+        if advice := describe_command(each):
+            if 2 * len(others) < len(lines):  # Such as the prompt above a listing.
+                advice = "this line is a command and not a statement; remove it"
             raise CrmTextError(line, advice)
     return [_read_statement(line, each) for line, each in lines]
 

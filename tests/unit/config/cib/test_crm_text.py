@@ -91,3 +91,11 @@ def test_properties_without_an_id_become_one_statement() -> None:
         ("property", "a=1", "c=3"),
         ("property", "x:", "b=2"),
     ]
+
+
+@pytest.mark.parametrize("command", ["root@n1:~# crm configure show", "commit"])
+def test_one_command_among_statements_is_named_for_removal(command):
+    text = f"{command}\nprimitive a Dummy\nprimitive b Dummy\n"
+
+    with pytest.raises(CrmTextError, match="is a command and not a statement; remove"):
+        read_statements(text.encode())

@@ -29,7 +29,7 @@ MESSAGE_MAX = 500
 """Maximum length of a `-m` message, which `status` prints on one line."""
 ITEMS_MAX = 4096
 """Maximum length of a list argument; handlers work on each item in the event loop."""
-_ORDER_HINT = "check the argument order: the resource comes first, then the node"
+_ORDER_HINT = "if the command takes both, the resource comes first, then the node"
 
 Texts: TypeAlias = tuple[str, ...]
 Nodes: TypeAlias = tuple[NodeName, ...]

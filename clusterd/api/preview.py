@@ -58,6 +58,11 @@ def move_destination(move: Move, transition: Transition, state: Replicated) -> N
 def _placement_obstacle(move: Move, placement: Placement | None) -> str:
     if placement is None:
         return ""
+    others = [each for each in placement.scores if each.node != move.source]
+    is_anywhere = move.node is None and not move.is_promotion
+    if is_anywhere and others and all(each.total <= -INFINITY for each in others):
+        # The first reason could be the move's own ban of its source.
+        return "; ".join(map(_score_obstacle, others))
     for reason in placement.reasons:
         if placement.node is None or reason.rule not in _NODE_CHOICE_RULES:
             return reason.text

@@ -101,6 +101,17 @@ def test_move_to_an_ineligible_node_is_refused_with_the_cause(
         move_destination(move, _plan(state), state)
 
 
+def test_move_without_a_target_names_what_excludes_the_other_nodes() -> None:
+    bans = "".join(f"    - {{resource: vip, node: n{e}, score: -inf}}\n" for e in "23")
+    nodes = "nodes: {n1: {}, n2: {}, n3: {}}"
+    state, move = _moving(f"{nodes}\n{CONFIGURATION}  location:\n{bans}")
+    move = replace(move, node=None)
+    state = replace(state, status=replace(state.status, moves=(move,)))
+
+    with pytest.raises(RequestRefusedError, match=r"other node now\. n2: banned here"):
+        move_destination(move, _plan(state), state)
+
+
 def test_move_without_a_location_preference_is_stable() -> None:
     state, move = _moving()
 

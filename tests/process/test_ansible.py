@@ -64,12 +64,27 @@ PLAY = """\
         clusterctl: FOLDER/clusterctl
       register: invalid
       ignore_errors: true
+    - clusterd.ha.clusterd_config: &broken
+        content: |
+          cluster: {name: demo}
+          resources:
+            one:
+              agent: clusterd:Process
+              params: {command: /no/such/program, environment: A=MARKER}
+        wait: 20
+        clusterctl: FOLDER/clusterctl
+      check_mode: true
+      register: warned
+    - clusterd.ha.clusterd_config: *broken
+      register: broken
+      ignore_errors: true
     - ansible.builtin.copy:
         dest: FOLDER/results.json
         content: "{{ dict(names | zip(names | map('extract', vars))) | to_json }}"
       vars:
         names:
-          [preview, apply, again, drain, drained, back, look, mistake, hidden, invalid]
+          [preview, apply, again, drain, drained, back, look, mistake, hidden, invalid,
+           warned, broken]
 """
 NIGHTLY_PLAY = """\
 - hosts: localhost
@@ -167,12 +182,19 @@ def test_playbook_is_idempotent_and_supports_check_mode(
         "mistake": False,
         "hidden": True,
         "invalid": False,
+        "warned": True,
+        "broken": True,
     }
     assert "params.state" in str(results["hidden"]["changes"])
     assert "C151" in str(results["invalid"]["msg"])
-    assert node.status()["config"]["message"] == "from a play"
+    assert "+ resource one" in str(results["preview"]["diff"])
+    assert "start" in str(results["preview"]["diff"])
+    assert "C181" in str(results["warned"]["warnings"])
+    assert "is committed, but an operation has failed" in str(results["broken"]["msg"])
+    assert "clusterctl" in str(results["broken"]["msg"])
     status = results["look"]["status"]
     assert isinstance(status, dict)
+    assert status["config"]["message"] == "from a play"
     assert status["resources"][0]["state"] == "started"
     assert 'no node "n7". Did you mean n1?' in str(results["mistake"]["msg"])
 

@@ -8,6 +8,7 @@ description:
   - Replaces the configuration of the cluster if it differs, ignoring formatting.
   - In check mode it reports the changes and the actions the cluster would take.
   - Holds such as that of C(clusterctl cluster stop) stay in force, with a warning.
+  - The warnings of C(clusterctl config apply) become Ansible's warnings.
 options:
   content:
     description: The configuration as YAML text. Either this or O(src). Never logged.
@@ -62,12 +63,11 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
     ARGUMENTS,
     call,
+    diagnostic_line,
     waiting,
 )
 
 HIDDEN = "***"
-HELD = "C185"
-"""The code of the warnings about stops; unlike others, they quote no parameter."""
 RESOURCES = ("resource", "group", "clone", "bundle")
 PUBLIC_FIELDS = ("agent", "members", "resource", "operations", "meta", "utilization")
 
@@ -115,12 +115,14 @@ def main() -> None:
     mode = ["--dry-run"] if module.check_mode else waiting(params["wait"])
     answer = call(module, *words, *mode, stdin=text)
     for each in answer["diagnostics"]:
-        if each["code"] == HELD:
-            module.warn(f"{each['message']}; {each['hint']}")
+        module.warn(diagnostic_line(each))
+    changes = [without_values(each) for each in answer["changes"]]
+    preview = [*(each["rendered"] for each in changes), *(answer["summary"] or ())]
     module.exit_json(
-        changed=bool(answer["changes"]),
+        changed=bool(changes),
+        diff={"prepared": "".join(f"{each}\n" for each in preview)} if changes else {},
         version=answer["version"],
-        changes=[without_values(each) for each in answer["changes"]],
+        changes=changes,
         plan=answer["summary"],
     )
 

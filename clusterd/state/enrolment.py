@@ -159,7 +159,8 @@ def _check_new_member(
         return not_safe(
             f"{command.node} runs clusterd {command.version}, which cannot read this"
             " cluster's Raft log",
-            hint=f"upgrade clusterd on {command.node}; the token stays valid",
+            hint=f"upgrade the package on {command.node}, and run `clusterctl node"
+            " reload` there; the token stays valid",
         )
     if token.converts or not uses_left(token):
         return _bad_token("the join token has no uses left")

@@ -126,7 +126,7 @@ STOPS = {
     ),
     "wiped host with a node name": (
         [empty("host", node_name="n1"), member("n2", down=["n1"])],
-        "host has no cluster data, but n1 is still a member",
+        "host has no cluster data, but the cluster still has a node n1",
     ),
     "one of a pair wiped": (
         [empty("n1"), member("n2", PAIR, down=["n1"])],

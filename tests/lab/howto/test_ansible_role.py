@@ -192,7 +192,7 @@ def test_pair_is_formed_serially_and_gets_a_third_host_later(site):
 
 
 @pytest.mark.long
-def test_pair_with_a_witness_takes_a_newer_package_and_fails_over(site):
+def test_pair_with_a_witness_takes_a_newer_package_and_fails_over(site, package):
     n1, n2, _ = site.rack.hosts
     site.inventory = site.inventory.replace("n3 ", "[arbiter]\nn3 ")
     site.inventory += "[all:vars]\nclusterd_witnesses=arbiter\n"
@@ -208,6 +208,7 @@ def test_pair_with_a_witness_takes_a_newer_package_and_fails_over(site):
     site.play("--limit=n1")
     assert shell(n1, "dpkg-query --show clusterd").split() == ["clusterd", "99"]
     assert shell(n1, "systemctl show --property=MainPID clusterd") == daemon
+    site.play("--limit=n1", "-e", f"clusterd_package={package}", fails_with=["older"])
 
     (holder,) = (host for host in (n1, n2) if f"{VIP}/" in shell(host, "ip address"))
     holder.power_off()

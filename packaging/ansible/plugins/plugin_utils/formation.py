@@ -234,7 +234,10 @@ def _reinstalled_hosts(
                 f" good, follow 'If a majority is dead' in {REPLACE}, and run"
                 f" on {survivor.name}: clusterctl cluster recover"
             )
-        yield f"{host.name} has no cluster data, but {node} is still a member. {step}"
+        yield (
+            f"host {host.name} has no cluster data, but the cluster still has a node"
+            f" {node}. {step}"
+        )
 
 
 def _members_without_contact(members: Sequence[Host]) -> Iterator[str]:

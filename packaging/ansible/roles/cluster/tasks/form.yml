@@ -38,10 +38,33 @@
     label: "{{ _clusterd_joiner.host }}"
   when: not _clusterd_before.is_check_mode
 
-- name: Apply the configuration
-  clusterd.ha.clusterd_config:
-    content: "{{ clusterd_config }}"
-    message: Ansible role clusterd.ha.cluster
-    wait: "{{ clusterd_wait }}"
-  delegate_to: "{{ _clusterd_sponsor.host }}"
+- name: Configure the cluster
   when: _clusterd_plan.may_configure and clusterd_config != ''
+  delegate_to: "{{ _clusterd_sponsor.host }}"
+  vars:
+    builds: "{{ (_clusterd_builds.stdout | from_json).builds | default([]) | selectattr('name', 'eq', _clusterd_sponsor.node) | list }}"
+    # An old daemon with new agents accepts what the nodes with old agents cannot run.
+    is_upgrading: "{{ builds | length > 0 and builds[0].running.daemon != builds[0].installed }}"
+  block:
+    - name: Ask whether the daemon runs the installed build
+      ansible.builtin.command:
+        argv: ["{{ _clusterd_sponsor.clusterctl }}", cluster, upgrade, status, --output=json]
+      check_mode: false
+      changed_when: false
+      failed_when: _clusterd_builds.rc not in [0, 10]
+      register: _clusterd_builds
+
+    - name: Apply the configuration
+      clusterd.ha.clusterd_config:
+        content: "{{ clusterd_config }}"
+        message: Ansible role clusterd.ha.cluster
+        wait: "{{ clusterd_wait }}"
+      check_mode: "{{ _clusterd_before.is_check_mode or is_upgrading | bool }}"
+      register: _clusterd_applied
+
+    - name: Refuse a change in the middle of an upgrade
+      ansible.builtin.fail:
+        msg: >-
+          The configuration was not applied, because {{ _clusterd_sponsor.host }} has a new package, but still runs the old build.
+          Install the package on every host, run `clusterctl cluster upgrade apply` on one, and run the playbook again
+      when: is_upgrading | bool and _clusterd_applied is changed

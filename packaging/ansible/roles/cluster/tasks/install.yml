@@ -32,6 +32,7 @@
       ansible.builtin.package:
         name: "{{ names }}"
       when: names | length > 0
+      register: _clusterd_repositories
       vars:
         names: >-
           {{ ([] if inventory_hostname in _clusterd_witnesses else clusterd_extra_packages)
@@ -54,6 +55,22 @@
           failed_when: false
           register: _clusterd_comparison
 
+        # dnf would install it, and an older daemon cannot read a finalized log.
+        - name: Find out whether it is older
+          ansible.builtin.shell: "{{ _clusterd_commands[_clusterd_format].is_older }}"
+          when: _clusterd_comparison is changed
+          check_mode: false
+          changed_when: false
+          failed_when: false
+          register: _clusterd_older
+
+        - name: Refuse a downgrade
+          ansible.builtin.fail:
+            msg: >-
+              {{ clusterd_package }} is older than the clusterd on {{ inventory_hostname }}. Set clusterd_package to the newer file,
+              or go back by hand as /usr/share/doc/clusterd/docs/howto/upgrade.md describes
+          when: _clusterd_older.rc | default(1) == 0
+
         - name: Install the package
           ansible.builtin.shell: "{{ _clusterd_commands[_clusterd_format].install }}"
           when: _clusterd_comparison is changed
@@ -65,3 +82,12 @@
         state: started
         enabled: true
       when: _clusterd_before.answer.state in ['empty', 'unstarted']
+
+    # The daemon of an older image could not join a newer cluster, or would found an old one.
+    - name: Reload clusterd on a host that is in no cluster and has a new package
+      ansible.builtin.systemd:
+        name: clusterd
+        state: reloaded
+      when:
+        - _clusterd_before.answer.state == 'empty' and _clusterd_before.clusterctl != ''
+        - _clusterd_repositories is changed or _clusterd_comparison is changed

@@ -11,10 +11,14 @@ _clusterd_commands:
     compare: >-
       test "$(dpkg-deb --field {{ _clusterd_file }} Version) installed"
       = "$(dpkg-query --show --showformat='${Version} ${db:Status-Status}' clusterd)"
+    is_older: >-
+      dpkg --compare-versions "$(dpkg-deb --field {{ _clusterd_file }} Version)"
+      lt "$(dpkg-query --show --showformat='${Version}' clusterd)"
     install: >-
       DEBIAN_FRONTEND=noninteractive apt-get install --yes -o DPkg::Lock::Timeout=60 {{ _clusterd_file }}
   .rpm:
     compare: rpm --query "$(rpm --query --package {{ _clusterd_file }})"
+    is_older: LC_ALL=C rpm --upgrade --test --nodeps {{ _clusterd_file }} 2>&1 | grep -q 'which is newer than'
     install: >-
       if command -v dnf; then dnf install --assumeyes {{ _clusterd_file }};
       else zypper --non-interactive install --allow-unsigned-rpm {{ _clusterd_file }}; fi

@@ -128,6 +128,14 @@ STOPS = {
         [empty("host", node_name="n1"), member("n2", down=["n1"])],
         "host has no cluster data, but the cluster still has a node n1",
     ),
+    "wiped host with another host name": (
+        [replace(empty("debian"), name="n1"), member("n2", down=["n1"])],
+        "clusterctl node confirm-off n1",
+    ),
+    "wiped host at the address of a member": (
+        [empty("debian", address="10.0.0.1"), member("n2", down=["n1"])],
+        "clusterctl node confirm-off n1",
+    ),
     "one of a pair wiped": (
         [empty("n1"), member("n2", PAIR, down=["n1"])],
         "run on n2: clusterctl node confirm-off n1",

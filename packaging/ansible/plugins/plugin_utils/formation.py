@@ -211,9 +211,10 @@ def _reinstalled_hosts(
     full_members = [host for host in members if not host.answer.is_witness]
     survivor = max(full_members, key=lambda host: host.answer.has_quorum)
     peers = survivor.answer.peers
+    unlisted = {node: peers[node] for node in peers.keys() - {e.node for e in members}}
     for host in newcomers:
-        node = host.node
-        if node not in peers:
+        node = host.node if host.node in peers else _former_node(host, unlisted)
+        if not node:
             continue
         remove = f"clusterctl node remove {node}"
         if peers[node].is_reachable:
@@ -238,6 +239,18 @@ def _reinstalled_hosts(
             f"host {host.name} has no cluster data, but the cluster still has a node"
             f" {node}. {step}"
         )
+
+
+def _former_node(host: Host, unlisted: Mapping[str, Peer]) -> str:
+    """Return the silent node that a host was under another host name, if any."""
+    addresses = _links(host.address or host.name)
+    found = (
+        node
+        for node, peer in sorted(unlisted.items())
+        if not peer.is_reachable
+        and (node == host.name.partition(".")[0] or addresses & _links(peer.address))
+    )
+    return next(found, "")
 
 
 def _members_without_contact(members: Sequence[Host]) -> Iterator[str]:
@@ -277,10 +290,13 @@ def _changed_settings(members: Sequence[Host]) -> Iterator[str]:
 def _unlisted_members(members: Sequence[Host]) -> Iterator[str]:
     known = {node for host in members for node in host.answer.peers}
     for node in sorted(known - {host.node for host in members}):
-        yield (
-            f"{node} is a member, but is not listed. The role removes no node; run"
-            f" `clusterctl cluster leave` on {node}, or see {REPLACE}"
+        is_up = any(
+            node in host.answer.peers and host.answer.peers[node].is_reachable
+            for host in members
         )
+        step = f"if it is gone for good, see {REPLACE}"
+        step = f"run `clusterctl cluster leave` on {node}" if is_up else step
+        yield f"{node} is a member, but is not listed. The role removes no node; {step}"
 
 
 def _links(address: str) -> set[tuple[str, str]]:

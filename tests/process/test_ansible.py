@@ -78,13 +78,15 @@ PLAY = """\
     - clusterd.ha.clusterd_config: *broken
       register: broken
       ignore_errors: true
+    - clusterd.ha.clusterd_config: *broken
+      register: unrepaired
     - ansible.builtin.copy:
         dest: FOLDER/results.json
         content: "{{ dict(names | zip(names | map('extract', vars))) | to_json }}"
       vars:
         names:
           [preview, apply, again, drain, drained, back, look, mistake, hidden, invalid,
-           warned, broken]
+           warned, broken, unrepaired]
 """
 NIGHTLY_PLAY = """\
 - hosts: localhost
@@ -184,6 +186,7 @@ def test_playbook_is_idempotent_and_supports_check_mode(
         "invalid": False,
         "warned": True,
         "broken": True,
+        "unrepaired": False,
     }
     assert "params.state" in str(results["hidden"]["changes"])
     assert "C151" in str(results["invalid"]["msg"])
@@ -191,7 +194,8 @@ def test_playbook_is_idempotent_and_supports_check_mode(
     assert "start" in str(results["preview"]["diff"])
     assert "C181" in str(results["warned"]["warnings"])
     assert "is committed, but an operation has failed" in str(results["broken"]["msg"])
-    assert "clusterctl" in str(results["broken"]["msg"])
+    assert "clusterctl config rollback 1" in str(results["broken"]["msg"])
+    assert "one is down" in str(results["unrepaired"]["warnings"])
     status = results["look"]["status"]
     assert isinstance(status, dict)
     assert status["config"]["message"] == "from a play"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Sequence
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -21,43 +20,38 @@ _WRONG_TYPE = "warning[C153]"
 
 def call(module: AnsibleModule, *words: str, stdin: str | None = None) -> dict:
     """Run `clusterctl WORDS -o json`; return its output, or fail the task."""
-    code, document, err = _run(module, words, stdin)
-    if code not in (DONE, DIFFERS):
-        _fail(module, code, document or {}, err)
-    if document is None:
-        module.fail_json(msg="clusterctl did not print JSON", rc=code)
+    document, failure = attempt(module, *words, stdin=stdin)
+    if failure:
+        module.fail_json(**failure)
     return document
 
 
-def _fail(module: AnsibleModule, code: int, document: dict, err: str) -> None:
-    """Fail the task without showing `document`, which may have parameter values."""
-    if document.get("settled"):
-        problems = (_run(module, ["status"], None)[1] or {}).get("problems", ())
-        lines = ["the change is committed, but an operation has failed"]
-        lines += [f"{each['text']}; next: {each['next']}" for each in problems]
-        module.fail_json(msg="\n".join(lines), rc=code, changed=document["changed"])
-    module.fail_json(msg=failure_message(document, err), rc=code)
-
-
-def _run(
-    module: AnsibleModule, words: Sequence[str], stdin: str | None
-) -> tuple[int, dict | None, str]:
+def attempt(
+    module: AnsibleModule, *words: str, stdin: str | None = None
+) -> tuple[dict, dict]:
+    """Return the output, and the arguments of `fail_json` if the command has failed."""
     program = module.get_bin_path(
         module.params["clusterctl"], required=True, opt_dirs=SEARCH_PATH
     )
     code, out, err = module.run_command([program, *words, "-o", "json"], data=stdin)
     try:
-        return code, json.loads(out), err
+        document = json.loads(out)
     except ValueError:
-        return code, None, err
+        document = {}
+    if document and code in (DONE, DIFFERS):
+        return document, {}
+    return document, {"msg": failure_message(document, err), "rc": code}
 
 
 def failure_message(document: dict, err: str) -> str:
-    """Return the error without quoted configuration lines, which may hold secrets."""
-    lines = [diagnostic_line(each) for each in document.get("diagnostics", ())]
+    """Return the error without the configuration's text, which may hold secrets."""
+    found = document.get("diagnostics", ())
+    lines = [diagnostic_line(each) for each in found if each["severity"] == "error"]
     if error := document.get("error"):
         lines = lines or [_with_hint(error["text"], error["hint"])]
-    text = "\n".join(lines) or err.strip() or "clusterctl has failed"
+    elif document.get("settled"):
+        lines = ["the change is committed, but an operation has failed"]
+    text = "\n".join(lines) or err.strip() or "clusterctl did not print JSON"
     return re.sub(r"(?m)^ *\d* \|.*\n?", "", text)
 
 

@@ -9,6 +9,7 @@ description:
   - In check mode it reports the changes and the actions the cluster would take.
   - Holds such as that of C(clusterctl cluster stop) stay in force, with a warning.
   - The warnings of C(clusterctl config apply) become Ansible's warnings.
+  - If nothing changes, so do the errors in C(clusterctl status).
 options:
   content:
     description: The configuration as YAML text. Either this or O(src). Never logged.
@@ -62,7 +63,7 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
     ARGUMENTS,
-    call,
+    attempt,
     diagnostic_line,
     waiting,
 )
@@ -85,6 +86,27 @@ def without_values(change: dict) -> dict:
         f" {before or '(not set)'} → {after or '(not set)'}"
     )
     return {**change, "before": before, "after": after, "rendered": rendered}
+
+
+def version_of(status: dict) -> int:
+    """Return the configuration version in a status; 0 if there is none."""
+    return (status.get("config") or {}).get("version", 0)
+
+
+def errors_of(status: dict) -> list[str]:
+    """Return the problems of a status that are errors, each with its next step."""
+    errors = (e for e in status.get("problems", ()) if e.get("severity") == "error")
+    return [f"{each['text']}; next: {each['next']}" for each in errors]
+
+
+def fail(module: AnsibleModule, failure: dict, old: int) -> None:
+    """Fail the task, and say so if the configuration has replaced version `old`."""
+    status, _ = attempt(module, "status")
+    if (new := version_of(status)) <= old:
+        module.fail_json(**failure)
+    undo = f"; to undo it: clusterctl config rollback {old}" if old else ""
+    lines = [failure["msg"], *errors_of(status), f"version {new} is in force{undo}"]
+    module.fail_json(msg="\n".join(lines), rc=failure["rc"], changed=True)
 
 
 def main() -> None:
@@ -113,9 +135,16 @@ def main() -> None:
     if params["if_version"] is not None:
         words += ["--if-version", str(params["if_version"])]
     mode = ["--dry-run"] if module.check_mode else waiting(params["wait"])
-    answer = call(module, *words, *mode, stdin=text)
-    for each in answer["diagnostics"]:
-        module.warn(diagnostic_line(each))
+    before, _ = attempt(module, "status")
+    answer, failure = attempt(module, *words, *mode, stdin=text)
+    for each in answer.get("diagnostics", ()):
+        if each["severity"] == "warning":
+            module.warn(diagnostic_line(each))
+    if failure:
+        fail(module, failure, version_of(before))
+    if not answer["changes"]:
+        for each in errors_of(before):
+            module.warn(each)
     changes = [without_values(each) for each in answer["changes"]]
     preview = [*(each["rendered"] for each in changes), *(answer["summary"] or ())]
     module.exit_json(

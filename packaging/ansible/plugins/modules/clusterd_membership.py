@@ -5,7 +5,7 @@ from __future__ import annotations
 
 DOCUMENTATION = """
 module: clusterd_membership
-short_description: Tell whether a host is in a clusterd cluster
+short_description: Tell the role cluster whether a host is in a cluster (internal)
 description:
   - Part of the role C(clusterd.ha.cluster). Its results may change in any release.
   - Changes nothing, and also works if clusterd is stopped or not installed.

@@ -187,3 +187,11 @@ def test_start_refuses_parameters_that_check_nothing(
     resource, _ = check(tmp_path, **parameters)
 
     assert [resource.run(each).code for each in ("start", "stop")] == [6, 0]
+
+
+def test_validation_on_a_node_names_an_interface_that_it_lacks(tmp_path: Path) -> None:
+    resource, _ = check(tmp_path, interfaces="lo nosuch0")
+
+    assert resource.run("validate-all").code == 0
+    outcome = resource.run("validate-all", level=10)
+    assert outcome.reason == "interface nosuch0 does not exist"

@@ -115,8 +115,8 @@ def recover(session: Session) -> None:
     others = ", ".join(each["name"] for each in status["nodes"] if each["name"] != own)
     if session.may_ask:
         session.inform(
-            f"{others} must be powered off and must never restart with the old"
-            " cluster data."
+            f"{others} must be powered off or reinstalled, and must never run again"
+            " with the old cluster data."
         )
     session.confirm(
         f"Type {own} to continue with this node alone",

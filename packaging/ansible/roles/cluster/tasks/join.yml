@@ -19,7 +19,7 @@
   failed_when: false
   register: _clusterd_join
 
-- name: Report why the join has failed
+- name: Check the result of the join
   ansible.builtin.fail:
     msg: "{{ _clusterd_joiner.host }} has not joined: {{ result.stderr | default('') or result.msg }}"
   when: result.rc != 0

@@ -47,6 +47,7 @@
             dest: "{{ _clusterd_file }}"
             mode: "0644"
           diff: false
+          register: _clusterd_copy
 
         - name: Compare it with the installed version
           ansible.builtin.shell: "{{ _clusterd_commands[_clusterd_format].compare }}"
@@ -58,7 +59,9 @@
         # dnf would install it, and an older daemon cannot read a finalized log.
         - name: Find out whether it is older
           ansible.builtin.shell: "{{ _clusterd_commands[_clusterd_format].is_older }}"
-          when: _clusterd_comparison is changed
+          when:
+            - _clusterd_comparison is changed
+            - not (_clusterd_before.is_check_mode and _clusterd_copy is changed)  # The host lacks the file.
           check_mode: false
           changed_when: false
           failed_when: false

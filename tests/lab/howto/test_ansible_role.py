@@ -4,8 +4,10 @@ import shutil
 
 import pytest
 
+from clusterd import __version__
 from clusterd.net.token import PREFIX as TOKEN_PREFIX
 from scripts.lab.rack import call, cgroup2_root
+from tests.compat.release import LATEST, released_package
 from tests.lab.debian import (
     can_build_portable_packages,
     can_install_packages,
@@ -20,6 +22,7 @@ from tests.lab.howto.ansible_site import (
     node_states,
     own_repository,
 )
+from tests.lab.howto.debian_cluster import running_versions
 from tests.lab.minimal_hosts import (
     VIP,
     await_servers,
@@ -213,6 +216,33 @@ def test_pair_with_a_witness_takes_a_newer_package_and_fails_over(site, package)
     (holder,) = (host for host in (n1, n2) if f"{VIP}/" in shell(host, "ip address"))
     holder.power_off()
     await_servers(site.rack, [n2 if holder is n1 else n1])
+
+
+@pytest.mark.long
+def test_changed_configuration_waits_for_the_end_of_an_upgrade(site):
+    n1, _, n3 = site.rack.hosts
+    old = shutil.copy(released_package(LATEST), site.rack.shared / "old.deb")
+    complete = site.inventory
+    site.inventory = without_host(complete, "n3")
+    site.play("-e", f"clusterd_package={old}")
+
+    site.play()
+    file = site.directory / "site.yaml"
+    file.write_text(file.read_text().replace("user: nobody", "user: daemon"))
+    site.play(fails_with=["was not applied", "clusterctl cluster upgrade apply"])
+    assert "user: nobody" in shell(n1, "clusterctl config show")
+    shell(n1, "clusterctl cluster upgrade apply --pause 1s")
+    shell(n1, "clusterctl cluster upgrade finalize --yes --wait")
+
+    # The third host comes from an image with the last release.
+    shell(n3, "DEBIAN_FRONTEND=noninteractive apt-get install --yes /lab/old.deb")
+    site.inventory = complete
+    preview = site.play("--diff")
+    assert "params.user" in preview.output
+    assert "user: daemon" in shell(n1, "clusterctl config show")
+    assert running_versions(n1) == {__version__}
+    assert LATEST.version not in shell(n1, "clusterctl cluster info")
+    await_servers(site.rack, site.rack.hosts)
 
 
 @pytest.mark.long

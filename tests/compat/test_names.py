@@ -71,6 +71,16 @@ def test_launchers_keep_their_targets():
     assert all(callable(resolve_name(each)) for each in scripts.values())
 
 
+def test_octavia_entry_points_keep_their_targets():
+    """A running Octavia has read these from the installed metadata."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+
+    assert {each["clusterd"] for each in project["entry-points"].values()} >= {
+        "clusterd.octavia_provider.driver:Driver",
+        "clusterd.octavia_provider.agent:run",
+    }
+
+
 def test_released_tool_wrapper_runs_the_current_code(tmp_path):
     wrapper = tmp_path / "crm_attribute"
     wrapper.write_text(
@@ -91,8 +101,9 @@ def test_tools_for_agents_are_still_installed(tmp_path):
 
 
 def test_sdk_modules_keep_their_import_paths():
-    # A released runner also imports `unit_bus` by name.
-    for module in (*NAMES["SDK modules"], "clusterd.runner.unit_bus"):
+    # A released runner or daemon imports these two late, from the new files.
+    late = ("clusterd.runner.unit_bus", "clusterd.net.pem_checks")
+    for module in (*NAMES["SDK modules"], *late):
         assert importlib.import_module(module)
 
 

@@ -130,19 +130,19 @@ async def _check_balancer(
         member_port_problems(context.backend, state, balancer, sorted(nodes)),
     )
     before = context.backend.state().configuration.load_balancers
-    is_excused = _port_excuse(before, balancer, transition)
+    is_tolerated = _tolerated_port_conflict(before, balancer, transition)
     found: list[tuple[Severity, ProxyProblem]] = []
     refused: set[int] = set()
     for problem, affected in conflicts:
         is_needed = any(each in running for each in affected)
-        if problem.occupied and is_needed and not is_excused(problem):
+        if problem.occupied and is_needed and not is_tolerated(problem):
             refused.add(problem.occupied[1])
             found.append((Severity.ERROR, problem))
         else:
             found.append((Severity.WARNING, problem))
     return found + [
         (severity, problem)
-        for severity, problem in _findings(balancer, placed, results, is_excused)
+        for severity, problem in _findings(balancer, placed, results, is_tolerated)
         if not (problem.occupied and problem.occupied[1] in refused)
     ]
 
@@ -168,7 +168,7 @@ async def check_secret_value(
     )
 
 
-def _port_excuse(
+def _tolerated_port_conflict(
     before: Collection[LoadBalancer],
     balancer: LoadBalancer,
     transition: Transition | None,
@@ -283,11 +283,11 @@ def _findings(
     balancer: LoadBalancer,
     placed: Collection[NodeName],
     results: _Results,
-    is_excused: Callable[[ProxyProblem], bool],
+    is_tolerated: Callable[[ProxyProblem], bool],
 ) -> Iterator[tuple[Severity, ProxyProblem]]:
     answers = [found for each in placed if (found := results[each]) is not None]
     is_error = bool(answers) and all(
-        each.trouble or not all(map(is_excused, each.problems)) for each in answers
+        each.trouble or not all(map(is_tolerated, each.problems)) for each in answers
     )
     nodes_of: dict[tuple[bool, ProxyProblem], list[NodeName]] = {}
     for node, result in results.items():
@@ -297,13 +297,13 @@ def _findings(
             nodes_of.setdefault((bool(trouble), each), []).append(node)
     for (is_unchecked, problem), nodes in nodes_of.items():
         outcome = "could not be checked" if is_unchecked else "cannot be loaded"
-        if is_excused(problem):
+        if is_tolerated(problem):
             outcome = "needs a port to become free"
         text = f"`{balancer.name}` {outcome} on {', '.join(nodes)}: {problem.text}"
         is_cause = any(each in placed and results[each] is not None for each in nodes)
-        is_fatal = is_error and is_cause and not is_excused(problem)
+        is_fatal = is_error and is_cause and not is_tolerated(problem)
         severity = Severity.ERROR if is_fatal else Severity.WARNING
-        if problem.occupied and not is_error and not is_excused(problem):
+        if problem.occupied and not is_error and not is_tolerated(problem):
             text += "; if that is a resource, it can no longer fail over"
         yield severity, replace(problem, text=text)
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from clusterd.cli.cib_files import read_cib_file
 from clusterd.cli.crmsh import import_crm_text
 from clusterd.cli.errors import CommandLineError, file_errors
-from clusterd.cli.keepalived_files import find_includes, find_surroundings
+from clusterd.cli.keepalived_files import find_import_environment, find_includes
 from clusterd.cli.session import Session
 from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.crm_text import CrmTextError, decode, is_crm_text
@@ -17,7 +17,7 @@ from clusterd.config.cib.other_inputs import describe_listing, describe_other_in
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.import_report import ImportNote
 from clusterd.config.keepalived.convert import import_keepalived
-from clusterd.config.keepalived.hosts import HostFile, Surroundings
+from clusterd.config.keepalived.hosts import HostFile, ImportEnvironment
 from clusterd.config.keepalived.source import KeepalivedError, is_keepalived
 from clusterd.config.writer import write
 from clusterd.model.names import is_valid_name
@@ -75,8 +75,10 @@ def convert_files(
     files = [_read(each) for each in arguments]
     others = [each for each in files if not is_keepalived(each.data)]
     if not others:
-        around = find_surroundings(session, is_offline=is_offline)
-        return _convert_keepalived(files, replace(around, master=master, hosts=hosts))
+        environment = find_import_environment(session, is_offline=is_offline)
+        return _convert_keepalived(
+            files, replace(environment, master=master, hosts=hosts)
+        )
     for each in others:
         is_pacemaker = b"<" in each.data[:100] or _PRIMITIVE.search(each.data)
         if not is_pacemaker and _PROXY_CONFIGURATION.search(each.data):
@@ -101,9 +103,11 @@ def _read(argument: str) -> HostFile:
         return HostFile(name, read_cib_file(path), node)
 
 
-def _convert_keepalived(files: Sequence[HostFile], around: Surroundings) -> Converted:
+def _convert_keepalived(
+    files: Sequence[HostFile], environment: ImportEnvironment
+) -> Converted:
     try:
-        imported = import_keepalived(files, around, find_includes)
+        imported = import_keepalived(files, environment, find_includes)
     except KeepalivedError as error:
         raise UnreadableInputError(str(error)) from None
     variables = imported.variables.items()

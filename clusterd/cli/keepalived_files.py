@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, cast
 from clusterd.api.client import ApiError, NoDaemonError
 from clusterd.api.protocol import TIMEOUT
 from clusterd.cli.session import HEALTH_TIMEOUT, Session, now_wall
-from clusterd.config.keepalived.hosts import Surroundings
+from clusterd.config.keepalived.hosts import ImportEnvironment
 from clusterd.config.keepalived.source import CHARACTERS_MAX
 from clusterd.model.format_changes import AGENT_FEATURES_FORMAT
 from clusterd.net.addresses import hosts_of
@@ -74,10 +74,10 @@ def _read(path: Path) -> bytes | None:
         return None
 
 
-def find_surroundings(session: Session, *, is_offline: bool) -> Surroundings:
+def find_import_environment(session: Session, *, is_offline: bool) -> ImportEnvironment:
     """Ask the cluster for its members, if there is one."""
     hostname = socket.gethostname().partition(".")[0]
-    alone = Surroundings(
+    alone = ImportEnvironment(
         local_name=hostname, local_addresses=_local_addresses(), now_wall=now_wall()
     )
     if is_offline:

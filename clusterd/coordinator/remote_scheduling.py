@@ -320,7 +320,7 @@ class RemoteScheduler:
             if not self._may_need_actions(state, node):
                 taken.append(node)
                 continue
-            is_alone = node in self._alone or _is_troubled(state, node)
+            is_alone = node in self._alone or _has_failures_or_work(state, node)
             if is_alone and batch:
                 break
             batch.append(node)
@@ -428,7 +428,7 @@ def _restricted(transition: Transition, nodes: Collection[NodeName]) -> Transiti
     )
 
 
-def _is_troubled(state: Replicated, node: NodeName) -> bool:
+def _has_failures_or_work(state: Replicated, node: NodeName) -> bool:
     status = state.status
     return bool(status.fail_counts_on(node)) or any(
         each.pending or each.failure for each in status.histories_on(node)

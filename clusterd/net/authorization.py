@@ -6,8 +6,9 @@
 | leaving, unknown | yes                         | no                            |
 | removed          | no                          | no                            |
 
-A removed member that still runs a cluster of its own, a *rival*, keeps its streams, so
-that both sides can report the split brain. Only its heartbeats are delivered.
+A removed member that still runs a cluster of its own, a *diverged peer*, keeps its
+streams, so that both sides can report the split brain. Only its heartbeats are
+delivered.
 
 What each kind of member may then ask is declared in `wire.peer_calls` for requests,
 and in `state.command_table` for proposals.
@@ -56,9 +57,9 @@ class Authorizer:
     def __init__(
         self,
         standing: Callable[[NodeName, int], Standing],
-        is_rival: Callable[[NodeName, Lineage | None], bool],
+        is_diverged_peer: Callable[[NodeName, Lineage | None], bool],
     ) -> None:
-        self._is_rival = is_rival
+        self._is_diverged_peer = is_diverged_peer
         self._standing = standing
         self._learned: dict[tuple[NodeName, str], int] = {}
 
@@ -73,7 +74,7 @@ class Authorizer:
     def stream_refusal(self, caller: Caller) -> str:
         """Return why the caller may not send heartbeats or Raft messages, or ""."""
         is_removed = self._standing_of(caller) is Standing.REMOVED
-        if is_removed and not self._is_rival(caller.node, caller.lineage):
+        if is_removed and not self._is_diverged_peer(caller.node, caller.lineage):
             return self._removal(caller)
         return ""
 
@@ -96,7 +97,9 @@ class Authorizer:
         """Return whether a heartbeat or its acknowledgement may be delivered."""
         if self._standing(sender, message.raft_id) is not Standing.REMOVED:
             return True
-        return isinstance(message, Renew) and self._is_rival(sender, message.lineage)
+        return isinstance(message, Renew) and self._is_diverged_peer(
+            sender, message.lineage
+        )
 
     def allows_raft(self, sender: NodeName, message: Message) -> bool:
         """Return whether a Raft message may be delivered."""

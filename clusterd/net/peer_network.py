@@ -47,7 +47,8 @@ class PeerNetwork:
 
     Only traffic that `net.authorization` allows reaches a callback. `standing`
     classifies a peer by name and Raft ID; `on_removed` gets a peer that reports our own
-    removal. `lineage` returns that of our log; `is_rival` judges a removed peer's.
+    removal. `lineage` returns the lineage of our log; `is_diverged_peer` tells whether
+    a removed peer's log has diverged from it.
     """
 
     def __init__(
@@ -68,7 +69,7 @@ class PeerNetwork:
         instance: str | None = None,
         remotes: RemoteHandlers | None = None,
         lineage: Callable[[], Lineage | None] = lambda: None,
-        is_rival: Callable[[NodeName, Lineage | None], bool] = lambda *_: False,
+        is_diverged_peer: Callable[[NodeName, Lineage | None], bool] = lambda *_: False,
     ) -> None:
         self._local = LocalNode(
             node=name,
@@ -81,7 +82,7 @@ class PeerNetwork:
             on_removed=on_removed,
             lineage=lineage,
         )
-        self._authorizer = Authorizer(standing, is_rival)
+        self._authorizer = Authorizer(standing, is_diverged_peer)
         self._own_address = bind
         self._on_raft = on_raft
         self._on_link = on_link

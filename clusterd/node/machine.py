@@ -293,7 +293,7 @@ class NodeMachine:
         term = self._driver.term if self._live_leader(self._now) else 0
         return self._pair.lineage(term)
 
-    def is_rival(self, peer: NodeName, theirs: Lineage | None) -> bool:
+    def is_diverged_peer(self, peer: NodeName, theirs: Lineage | None) -> bool:
         """Tell whether a removed peer has a diverged log, and no successor."""
         is_name_free = self.state.member(peer) is None
         return is_name_free and has_diverged(self.state, peer, theirs)
@@ -643,9 +643,14 @@ class NodeMachine:
         verdict, outputs = self._pair.on_heartbeat(sender, message)
         if verdict is Verdict.SETTLING:
             return self._route(iter(outputs))
-        is_rival = verdict is Verdict.DIVERGED
+        is_diverged_peer = verdict is Verdict.DIVERGED
         intercepted = self._divergence.intercept(
-            sender, message, self.state, self.settings, self._now, is_rival=is_rival
+            sender,
+            message,
+            self.state,
+            self.settings,
+            self._now,
+            is_diverged_peer=is_diverged_peer,
         )
         if intercepted is not None:
             return [*self._route(iter(outputs)), *intercepted]

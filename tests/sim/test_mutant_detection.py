@@ -24,21 +24,24 @@ FIRST_SEEDS = {
 """Where the search begins. If it is slow, `--mutants --mutant NAME` finds the seed."""
 
 
-def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
-    """Return the first run that violates one of `laws`; a mutant may violate more."""
+def _first_violation(name: str, invariants: set[str]) -> RunResult | None:
+    """Return the first run that violates one of `invariants`.
+
+    A mutant may violate other invariants too.
+    """
     product = MUTANTS[name]
     for seed in range(FIRST_SEEDS.get(name, 0), SEEDS_MAX):
         scenario = scenario_of(3, product, seed)
         if product.needs is not None and not product.needs(scenario):
             continue
         result = run_scenario(scenario, product)
-        if result.violation is not None and result.violation.invariant in laws:
+        if result.violation is not None and result.violation.invariant in invariants:
             return result
     return None
 
 
 @pytest.mark.parametrize(
-    ("mutant", "laws"),
+    ("mutant", "invariants"),
     [
         pytest.param("tells-no-guard", {"at-most-one"}, marks=pytest.mark.long),
         ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
@@ -110,8 +113,10 @@ def _first_conviction(name: str, laws: set[str]) -> RunResult | None:
         ),
     ],
 )
-def test_mutant_violates_the_expected_invariant(mutant: str, laws: set[str]) -> None:
-    result = _first_conviction(mutant, laws)
+def test_mutant_violates_the_expected_invariant(
+    mutant: str, invariants: set[str]
+) -> None:
+    result = _first_violation(mutant, invariants)
 
     assert result is not None
     assert result.violation is not None

@@ -10,7 +10,7 @@ from clusterd.config.import_summary import summarize
 from clusterd.config.includes.expansion import ExpansionError, IncludeReadError, expand
 from clusterd.config.keepalived.coverage import report_unused
 from clusterd.config.keepalived.document import Document
-from clusterd.config.keepalived.hosts import HostFile, HostReader, Surroundings
+from clusterd.config.keepalived.hosts import HostFile, HostReader, ImportEnvironment
 from clusterd.config.keepalived.resources import add_resources
 from clusterd.config.keepalived.source import FindFiles, KeepalivedError
 from clusterd.config.keepalived.virtual_servers import VirtualServers
@@ -30,13 +30,13 @@ class KeepalivedImport:
 
 
 def import_keepalived(
-    files: Sequence[HostFile], surroundings: Surroundings, find: FindFiles
+    files: Sequence[HostFile], environment: ImportEnvironment, find: FindFiles
 ) -> KeepalivedImport:
     """Convert one file, or one for each host. Raises KeepalivedError."""
     report = ImportReport()
-    reader = HostReader(files, surroundings, find, report)
+    reader = HostReader(files, environment, find, report)
     document = Document(reader.read())
-    add_resources(document, report, has_route_agent=surroundings.has_route_agent)
+    add_resources(document, report, has_route_agent=environment.has_route_agent)
     virtual_servers = VirtualServers(document, report)
     for root in (each.root for each in document.hosts if each.root):
         virtual_servers.add(root)

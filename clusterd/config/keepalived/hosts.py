@@ -32,7 +32,7 @@ class HostFile:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Surroundings:
+class ImportEnvironment:
     """Where the import runs."""
 
     local_name: str
@@ -80,11 +80,11 @@ class HostReader:
     def __init__(
         self,
         files: Sequence[HostFile],
-        surroundings: Surroundings,
+        environment: ImportEnvironment,
         find: FindFiles,
         report: ImportReport,
     ) -> None:
-        self._surroundings = surroundings
+        self._environment = environment
         self._find = find
         self._report = report
         self._clues = [self._gather_clues(each) for each in files]
@@ -110,14 +110,14 @@ class HostReader:
 
         Asks for `--hosts` if `unicast_peer` leaves open whether there are two or three.
         """
-        around = self._surroundings
+        environment = self._environment
         named = sum(1 for each in self._hosts if each.name)
-        known = max(named, len(around.members))
-        if 0 < around.hosts < known:
+        known = max(named, len(environment.members))
+        if 0 < environment.hosts < known:
             text = f"--hosts is too low: the files and the cluster have {known} hosts"
             raise KeepalivedError(Place(self._clues[0].file.name, 0), text)
-        if around.hosts or around.size > 1:
-            return max(named, around.hosts, around.size)
+        if environment.hosts or environment.size > 1:
+            return max(named, environment.hosts, environment.size)
         machines = {e.root: self._machine(e) for e in self._hosts if e.root}
         counts = list(count_peers(machines))
         count = max([named, *(each.hosts for each in counts)])
@@ -134,23 +134,28 @@ class HostReader:
 
     def _machine(self, host: Host) -> Machine:
         """Return a host's addresses; all are known if the import runs there."""
-        around = self._surroundings
+        environment = self._environment
         held = (each.ip for unit in host.units for each in unit.addresses)
         is_installed = self._clues[0].file.name.startswith(_INSTALLED)
-        is_here = host.name == around.local_name and (
-            is_installed or not around.local_addresses.isdisjoint(held)
+        is_here = host.name == environment.local_name and (
+            is_installed or not environment.local_addresses.isdisjoint(held)
         )
-        addresses = {*around.local_addresses, *around.members.get(host.name, ())}
-        return Machine(addresses, is_complete=is_here and bool(around.local_addresses))
+        addresses = {
+            *environment.local_addresses,
+            *environment.members.get(host.name, ()),
+        }
+        return Machine(
+            addresses, is_complete=is_here and bool(environment.local_addresses)
+        )
 
     def _mark_master(self, unit: Unit, name: str) -> None:
-        master = self._surroundings.master
+        master = self._environment.master
         if master and not unit.addresses and is_same_host(master, name):
-            unit.master_since = self._surroundings.now_wall
+            unit.master_since = self._environment.now_wall
 
     def _check_master(self) -> None:
         """Ask for the master of the units in which no address shows it."""
-        master = self._surroundings.master
+        master = self._environment.master
         units = [e for h in self._hosts for e in h.units if e.hooks and not e.addresses]
         if master and all(each.master_since is None for each in units):
             text = "--master is only for an instance with notify scripts and no address"
@@ -186,10 +191,10 @@ class HostReader:
         return _Clues(file, valid, preprocessor.named_ids, own)
 
     def _read_only_file(self, clues: _Clues) -> None:
-        local = self._surroundings.local_name
+        local = self._environment.local_name
         name, origin = self._identify(clues) or (local, "where the import runs")
         host = self._add(clues, name, origin)
-        held = self._surroundings.local_addresses if name == local else frozenset()
+        held = self._environment.local_addresses if name == local else frozenset()
         self._hosts.append(
             Host(units=[self._assume_peers(e, held) for e in host.units])
         )
@@ -222,7 +227,7 @@ class HostReader:
     def _read_one_file_per_host(self) -> None:
         known = [self._identify(each) for each in self._clues]
         taken = {each[0] for each in known if each}
-        left = [each for each in self._surroundings.members if each not in taken]
+        left = [each for each in self._environment.members if each not in taken]
         if known.count(None) == 1 == len(left):
             known[known.index(None)] = left[0], "being the only member left"
         guesses = self._guess(
@@ -247,7 +252,7 @@ class HostReader:
         """Return the node that a file certainly belongs to, and how that is known."""
         if clues.file.node:
             return self._member(clues.file.node) or clues.file.node, ""
-        for member, addresses in self._surroundings.members.items():
+        for member, addresses in self._environment.members.items():
             if clues.own_addresses.intersection(addresses):
                 return member, "its source address"
         for origin, name in clues.names.items():
@@ -257,7 +262,7 @@ class HostReader:
         return None
 
     def _member(self, name: str) -> str:
-        found = [e for e in self._surroundings.members if is_same_host(name, e)]
+        found = [e for e in self._environment.members if is_same_host(name, e)]
         return found[0] if len(found) == 1 else ""
 
     def _add(self, clues: _Clues, name: str, origin: str, config_id: str = "") -> Host:
@@ -268,7 +273,7 @@ class HostReader:
         if len(self._hosts) >= HOSTS_MAX:
             raise KeepalivedError(place, f"there are more than {HOSTS_MAX} hosts")
         host = Host(name=name)
-        if origin and name in self._surroundings.members:
+        if origin and name in self._environment.members:
             self._report.review(place, f"taken as the file of node {name}, by {origin}")
         elif origin:
             host.variable = f"host{len(self._hosts) + 1}"
@@ -300,5 +305,5 @@ class HostReader:
         if any(each.variable for each in self._hosts):
             return
         named = {each.name for each in self._hosts}
-        others = [each for each in self._surroundings.members if each not in named]
+        others = [each for each in self._environment.members if each not in named]
         self._hosts += [Host(name=each) for each in others]

@@ -106,7 +106,7 @@ class Engine(BaseEngine[NodeMachine]):
             heartbeat=timing.heartbeat,
             instance=instance,
             lineage=lambda: machine.lineage,
-            is_rival=machine.is_rival,
+            is_diverged_peer=machine.is_diverged_peer,
             remotes=RemoteHandlers(
                 standing=self._remote_standing,
                 on_message=self._on_remote,

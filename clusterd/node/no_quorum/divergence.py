@@ -89,15 +89,18 @@ class DivergenceWatch:
         settings: NodeSettings,
         now: float,
         *,
-        is_rival: bool = False,
+        is_diverged_peer: bool = False,
     ) -> list[Effect] | None:
         """Handle the heartbeat of a diverged peer; return None for any other.
 
-        `is_rival`: an override has made it one, although the lineages have not forked.
+        `is_diverged_peer` is true if the sender counts as diverged because of an
+        override, although the lineages have not forked.
         """
         effects: list[Effect] = []
         if isinstance(message, Renew):
-            if not is_rival and not has_diverged(state, sender, message.lineage):
+            if not is_diverged_peer and not has_diverged(
+                state, sender, message.lineage
+            ):
                 # A crash can undo a takeover that was not yet durable.
                 self._contacts.pop(sender, None)
                 return None

@@ -89,7 +89,7 @@ class OverrideWatch:
         """Tell whether the partner sends heartbeats that are dropped."""
         return context.now - self._heard_at <= context.timing.loss
 
-    def note_rival(self, now: float) -> None:
+    def note_diverged_peer(self, now: float) -> None:
         """Record a message from a diverged partner, while this node is waiting."""
         self._heard_at = now
 
@@ -114,7 +114,7 @@ class OverrideWatch:
         ):
             return Verdict.UNDISPUTED, []
         if ours.is_waiting and have_forked(ours.takeovers, theirs.takeovers):
-            self.note_rival(context.now)
+            self.note_diverged_peer(context.now)
         if not (
             _is_overridden(ours, self._driver.saved, theirs.takeovers)
             or _is_overridden(theirs, saved, ours.takeovers)

@@ -156,7 +156,7 @@ class Pair:
         is_refusal = not isinstance(message, Renew) and message.has_diverged
         if is_refusal and not self._driver.may_lead:
             # A partner that has removed this node sends no heartbeats of its own.
-            self._overrides.note_rival(self._context().now)
+            self._overrides.note_diverged_peer(self._context().now)
         if (
             not isinstance(message, Renew)
             or message.sender != sender

@@ -11,7 +11,7 @@ from clusterd.config.cluster_nodes import ClusterNodes
 from clusterd.config.diagnostic import render_all
 from clusterd.config.includes.expansion import expand
 from clusterd.config.keepalived.convert import import_keepalived
-from clusterd.config.keepalived.hosts import HostFile, Surroundings
+from clusterd.config.keepalived.hosts import HostFile, ImportEnvironment
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
@@ -168,7 +168,7 @@ def _metadata():
 
 
 def imported(
-    *texts, members=("n1", "n2"), includes=None, witnesses=0, held=(), **surroundings
+    *texts, members=("n1", "n2"), includes=None, witnesses=0, held=(), **overrides
 ):
     """Import on n1. A text is a `HostFile`, the only file, or that of n1, n2, ..."""
     files = [
@@ -185,14 +185,14 @@ def imported(
         path = posixpath.join(posixpath.dirname(includer), pattern)
         return [(e, includes[e].encode()) for e in fnmatch.filter(includes or (), path)]
 
-    around = Surroundings(
+    environment = ImportEnvironment(
         local_name="n1",
         members={each: [f"192.0.2.{n}"] for n, each in enumerate(members, start=1)},
         size=len(members) + witnesses,
         local_addresses=frozenset(held),
-        **surroundings,
+        **overrides,
     )
-    result = import_keepalived(files, around, find)
+    result = import_keepalived(files, environment, find)
     assert not result.errors, render_all(result.errors)
     loaded = load(
         expand("site.yaml", result.text.encode(), None, result.variables).text,

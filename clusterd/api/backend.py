@@ -158,12 +158,18 @@ class Backend(Protocol):
         """Start a request worker with this much more niceness than the planner."""
 
     async def plan(self, state: ClusterState) -> Transition:
-        """Compute the transition for a state; only in `RequestContext.isolated`."""
+        """Compute the transition for a state.
+
+        Call this only in `RequestContext.run_in_worker`.
+        """
 
     async def load_configuration(
         self, text: str, file: str, accepted: AcceptedFindings = NO_FINDINGS
     ) -> Loaded:
-        """Parse and validate a configuration; only in `RequestContext.isolated`."""
+        """Parse and validate a configuration.
+
+        Call this only in `RequestContext.run_in_worker`.
+        """
 
     async def describe_agents(self, names: Collection[AgentName]) -> InstalledAgents:
         """Return what the validation of a configuration needs to know of its agents."""

@@ -127,9 +127,9 @@ async def commit_change(
     if is_move and not change.accepts_unready:
         unready = await confirmed_unready(context, unready_standbys(state))
         if unready or any(failed_standbys(state)):
-            change = await context.isolated(_avoid_unready, change, unready)
+            change = await context.run_in_worker(_avoid_unready, change, unready)
     if context.is_dry_run or is_move or PREVIEW.read(context.request.args):
-        return await context.isolated(_preview_and_commit, change)
+        return await context.run_in_worker(_preview_and_commit, change)
     change = _with_warnings(change, state, simulate_commands(state, change.commands))
     return await _commit(context, state, change, plan=None)
 

@@ -77,7 +77,7 @@ class RequestContext:
             raise no_cluster() if waiting is None else waiting_error(waiting)
         return state
 
-    async def isolated(
+    async def run_in_worker(
         self, work: Callable[["RequestContext", *Args], Awaitable[T]], *args: *Args
     ) -> T:
         """Run `work` in a request worker, which is killed at the deadline.
@@ -165,7 +165,7 @@ class RequestContext:
 
         Of many remote members, only a sample is planned.
         """
-        return await self.isolated(_plan, sampled(self.view(state)))
+        return await self.run_in_worker(_plan, sampled(self.view(state)))
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
         """Await a read until the deadline; `failed` begins the timeout message."""

@@ -52,7 +52,7 @@ async def require_other_home(
     left = context.deadline - asyncio.get_running_loop().time()
     try:
         async with asyncio.timeout(min(PLAN_WAIT, left / 2)):
-            stranded = await context.isolated(_stranded_by_plan, nodes, unready)
+            stranded = await context.run_in_worker(_stranded_by_plan, nodes, unready)
     except (RequestRefusedError, TimeoutError):
         assumed = with_assumed_bans(state, unready)
         stranded = list(_stranded(nodes, assumed, assumed))

@@ -74,8 +74,8 @@ class Method:
     """Audit it although role `read` may call it."""
     is_agent_read: bool = False
     """Agents' tools read through it, so their requests are logged at level debug."""
-    is_isolated: bool = False
-    """The whole handler runs in a request worker; see `RequestContext.isolated`."""
+    runs_in_worker: bool = False
+    """The whole handler runs in a request worker, as with `context.run_in_worker`."""
     has_dry_run: bool = False
     """It runs as `dry-run/NAME` too: `stop_if_dry_run` precedes every side effect."""
     endless_flag: str = ""

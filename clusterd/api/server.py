@@ -247,7 +247,7 @@ class ApiServer(ABC):
                         _raise_on_hangup(reader),
                     )
                     return Done(data=result)
-                if method.is_isolated and context.workers is not None:
+                if method.runs_in_worker and context.workers is not None:
                     parts = await self._workers.run(context, None)
                     return _Encoded(data=None, parts=parts)
                 return Done(data=await method.run(context, emit))

@@ -98,7 +98,7 @@ _UNNAMED = "configuration"
 
 methods = MethodGroup("Configuration")
 _loading = partial(
-    methods.add, witness_may_not="load a configuration", is_isolated=True
+    methods.add, witness_may_not="load a configuration", runs_in_worker=True
 )
 
 
@@ -365,7 +365,7 @@ async def reload_agent_metadata(
 
     Return whether the configuration is valid with that metadata.
     """
-    return await context.isolated(_reload_agent_metadata, after)
+    return await context.run_in_worker(_reload_agent_metadata, after)
 
 
 async def _reload_agent_metadata(context: RequestContext, after: str) -> bool:

@@ -46,7 +46,7 @@ from clusterd.state.load_balancers.servers import find_balancer, iter_servers
 from clusterd.state.replicated import Replicated
 
 methods = MethodGroup("Octavia API")
-_octavia = partial(methods.add, web=Web.LOAD_BALANCERS, is_isolated=True)
+_octavia = partial(methods.add, web=Web.LOAD_BALANCERS, runs_in_worker=True)
 
 _CATALOG_KEYS = {
     "subnet": ("id", "name", "network_id", "cidr", "ip_version"),
@@ -245,7 +245,7 @@ async def fail_over(
     return {"index": context.state().index}
 
 
-@methods.add("lb-export", PARAMETER_ROLE, is_isolated=True)
+@methods.add("lb-export", PARAMETER_ROLE, runs_in_worker=True)
 async def export_load_balancer(
     context: RequestContext, *, balancer: str
 ) -> ExportAnswer:

@@ -68,7 +68,7 @@ class ProvidedDocument(TypedDict):
 _Report = dict[Literal["loadbalancers"], list[ProvidedDocument]]
 
 
-@_provider("provider-report", Role.READ, is_isolated=True)
+@_provider("provider-report", Role.READ, runs_in_worker=True)
 async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
     """Return the state of the load balancers that Octavia manages, or of one.
 
@@ -102,7 +102,7 @@ async def report(context: RequestContext, *, id_: str | None = None) -> _Report:
     return {"loadbalancers": await asyncio.gather(*map(describe, trees))}
 
 
-@_provider("provider-check", Role.ADMIN, witness_may_not=_EDIT, is_isolated=True)
+@_provider("provider-check", Role.ADMIN, witness_may_not=_EDIT, runs_in_worker=True)
 async def check(
     context: RequestContext, *, objects: Json
 ) -> dict[Literal["index"], int]:
@@ -133,14 +133,14 @@ async def put(context: RequestContext, *, objects: Json) -> _Report:
     the load balancer's project or lie in `shared-networks`.
     """
     identifier = parse_objects(objects)[0].id
-    while missing := await context.isolated(_store, objects):
+    while missing := await context.run_in_worker(_store, objects):
         for name, value in missing.items():
             await commit_secret(context, name, value)
     await _delete_unused_secrets(context, identifier)
-    return await context.isolated(_report, identifier)
+    return await context.run_in_worker(_report, identifier)
 
 
-@_provider("provider-ports", Role.ADMIN, witness_may_not=_EDIT, is_isolated=True)
+@_provider("provider-ports", Role.ADMIN, witness_may_not=_EDIT, runs_in_worker=True)
 async def set_ports(
     context: RequestContext, *, ports: Json
 ) -> dict[Literal["members"], dict[str, str]]:
@@ -190,9 +190,9 @@ async def delete(context: RequestContext, *, id_: str) -> _Report:
     """Delete a load balancer and its secrets; it is reported until it has stopped."""
     if not UUID.fullmatch(id_):  # It must not match the name of an operator's secret.
         raise usage_error("`id` must be a UUID")
-    await context.isolated(_delete, id_)
+    await context.run_in_worker(_delete, id_)
     await _delete_unused_secrets(context, id_)
-    return await context.isolated(_report, id_)
+    return await context.run_in_worker(_report, id_)
 
 
 async def _report(context: RequestContext, identifier: str) -> _Report:

@@ -100,7 +100,7 @@ async def _describe(
     return balancer_document(state, balancer, found, now, has_quorum=live.has_quorum)
 
 
-@methods.add("lb-render", PARAMETER_ROLE, is_isolated=True)
+@methods.add("lb-render", PARAMETER_ROLE, runs_in_worker=True)
 async def render_load_balancer(
     context: RequestContext, *, balancer: str, node: NodeName | None = None
 ) -> ProxyConfigurationAnswer:

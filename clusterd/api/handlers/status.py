@@ -82,7 +82,7 @@ async def stream_scheduler_state(context: RequestContext, emit: Emit) -> StatusD
     return await read_status(context.backend, state)
 
 
-@methods.add("plan", Role.READ, is_isolated=True, web=Web.CLUSTER)
+@methods.add("plan", Role.READ, runs_in_worker=True, web=Web.CLUSTER)
 async def get_plan(
     context: RequestContext, *, resource: ResourceName | None = None
 ) -> PlanData:

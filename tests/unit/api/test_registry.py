@@ -155,4 +155,4 @@ def test_methods_that_parse_or_plan_are_isolated() -> None:
     costly |= {"lb-render", "lb-export", "provider-check", "provider-report"}
     costly.add("provider-ports")
 
-    assert {name for name, each in METHODS.items() if each.is_isolated} == costly
+    assert {name for name, each in METHODS.items() if each.runs_in_worker} == costly

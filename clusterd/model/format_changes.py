@@ -11,6 +11,9 @@ ROLLOUT_FORMAT = 2
 """A changed clone is restarted in a rollout, which the state records. Before, all its
 instances restarted at once."""
 
+MANAGED_FILES_FORMAT = 2
+"""The state holds managed files. Before, a request to change one was refused."""
+
 # Format 3, version 0.3.0.
 
 WIDER_RETRIES_FORMAT = 3

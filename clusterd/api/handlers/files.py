@@ -31,6 +31,7 @@ from clusterd.api.responses import (
     FileStatusDocument,
 )
 from clusterd.model.agent import AgentName
+from clusterd.model.format_changes import MANAGED_FILES_FORMAT
 from clusterd.model.managed_file import (
     FILE_BYTES_MAX,
     FileNeeds,
@@ -46,7 +47,6 @@ from clusterd.model.user import Role
 from clusterd.state.command import Command, RemoveFile, RollBackFile, SetFile
 from clusterd.state.file_reports import FileQuery, FileState
 from clusterd.state.files import file_needs, find_file, unknown_file, users_of
-from clusterd.state.formats import FORMAT_2
 from clusterd.state.name_lists import abbreviate
 from clusterd.state.replicated import Replicated
 
@@ -170,7 +170,7 @@ async def get_file(
 
 def _writable_state(context: RequestContext) -> Replicated:
     state = context.state()
-    if state.format < FORMAT_2:
+    if state.format < MANAGED_FILES_FORMAT:
         raise not_finalized()
     return state
 

@@ -810,7 +810,9 @@ class NodeMachine:
             is_live = applied.after.index > self._replay_to
             effects.extend(self._proposer.on_applied(applied, is_live=is_live))
             self._relay.on_applied(applied)
-            effects.extend(self._isolation.on_applied(applied.command) * is_live)
+            isolation_effects = self._isolation.on_applied(applied.command)
+            if is_live:
+                effects.extend(isolation_effects)
             if applied.is_duplicate:
                 continue
             self._host.operations.on_command(applied.command)

@@ -138,17 +138,18 @@ def restart(
 
 def restart_often(victim: Computer, rng: SeededRandom, longest: float) -> Heal:
     """Kill and restart a daemon at most `longest` seconds apart, until healed."""
-    is_over = [False]
+    is_over = False
 
     def strike() -> None:
-        if not is_over[0]:
+        if not is_over:
             if victim.daemon is not None:
                 victim.kill_daemon()
                 victim.start_daemon()
             victim.loop.after(rng.between(0.0, longest), strike)
 
     def heal() -> None:
-        is_over[0] = True
+        nonlocal is_over
+        is_over = True
 
     strike()
     return heal

@@ -113,20 +113,22 @@ def hang_guard(computer: Computer, watchdog: float) -> Fault:
     guard = computer.guard
     if guard is None or not guard.is_responsive:
         return Fault(text=f"{computer.name} has no guard to hang")
-    thaw, is_over = freeze_guard(computer), [False]
+    thaw = freeze_guard(computer)
+    is_over = False
 
     def is_stopped() -> bool:
         if guard is not computer.guard:  # The machine has lost power, or was reset.
             end()
-        return not is_over[0]
+        return not is_over
 
     def replace() -> None:
         guard.kill()
         end()
 
     def end() -> None:
-        if not is_over[0]:
-            is_over[0] = True
+        nonlocal is_over
+        if not is_over:
+            is_over = True
             computer.loop.after(GUARD_STARTUP[1], thaw)
 
     limits = guard_limits(computer.timing.lease, watchdog, is_serving=True)

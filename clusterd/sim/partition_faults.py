@@ -36,18 +36,20 @@ class PartitionFaults:
         network, seconds = self._network, rng.between(0.2, 0.95) * self._lease
         away, back = [(one, each) for each in others], [(each, one) for each in others]
         network.lag(back, seconds)
-        is_over, is_cut = [False], [False]
+        is_over = is_cut = False
 
         def cut() -> None:
-            if not is_over[0]:
-                is_cut[0] = True
+            nonlocal is_cut
+            if not is_over:
+                is_cut = True
                 network.cut(away)
                 network.block_sending(back)
 
         def heal() -> None:
-            is_over[0] = True
+            nonlocal is_over
+            is_over = True
             network.lag(back, 0.0)
-            if is_cut[0]:
+            if is_cut:
                 network.reconnect(away)
                 network.unblock_sending(back)
 

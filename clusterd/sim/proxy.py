@@ -121,23 +121,21 @@ class Proxy:
         answer: Callable[[SyncResult | None], None],
     ) -> None:
         """Run the agent and answer once: None if it fails, hangs or is killed."""
-        host, is_over = self._host, [False]
+        host = self._host
+        is_over = False
         results: list[SyncResult | None] = [None]
         script = host.agents.script(
             host.node, HAPROXY_CALLS, call.operation, call.timeout
         )
 
         def act() -> None:
-            if (
-                not is_over[0]
-                and not runner.process.is_dead
-                and host.is_active(HAPROXY)
-            ):
+            if not is_over and not runner.process.is_dead and host.is_active(HAPROXY):
                 results[0] = action()
 
         def end(result: SyncResult | None) -> None:
-            if not is_over[0]:
-                is_over[0] = True
+            nonlocal is_over
+            if not is_over:
+                is_over = True
                 answer(result)
 
         def leave() -> None:

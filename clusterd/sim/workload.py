@@ -169,20 +169,21 @@ class Workload:
         """
         if self._is_stopped:
             return
-        done = [False]
+        is_done = False
 
         def heard(node: NodeName, asked: Command, reply: Reply) -> None:
+            nonlocal is_done
             is_final = isinstance(reply, Refused) and reply.why in _FINAL
             callback = on_refusal if is_final else on_reply
-            if done[0] or (isinstance(reply, Refused) and not is_final):
+            if is_done or (isinstance(reply, Refused) and not is_final):
                 return
-            done[0] = True
+            is_done = True
             self._outstanding -= 1
             if callback is not None:
                 callback(node, asked, reply)
 
         def ask_again() -> None:
-            if not done[0] and not self._is_stopped:
+            if not is_done and not self._is_stopped:
                 self.submit(self._reachable(), command, heard)
                 self._loop.after(self._retry_interval, ask_again)
 

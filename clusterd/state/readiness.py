@@ -5,6 +5,7 @@ See docs/explanation/readiness.md.
 
 import re
 import shlex
+from collections import ChainMap
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -188,11 +189,10 @@ def programs_of(
     if agent.provider != "clusterd":
         return
     first, *others = possible_params(configuration, primitive, facts)
+    merged = ChainMap(first, *reversed(others))
     params = {
         name: value if all(each.get(name) == value for each in others) else ""
-        for name, value in {
-            k: v for e in (*others, first) for k, v in e.items()
-        }.items()
+        for name, value in merged.items()
     }
     params = {k: "" if v.startswith("secret:") else v for k, v in params.items()}
     if agent.type == "ApiService" and params.get("unit"):

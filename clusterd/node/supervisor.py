@@ -42,7 +42,7 @@ class Restarted:
     name: ResourceName
 
     def is_outdated(self, result: OperationResult) -> bool:
-        """Tell whether a result is such a failure."""
+        """Tell whether `result` is a failed monitor from before this restart."""
         is_own = history_name(result.instance) == self.name
         return is_own and result.is_failure and _is_from_monitor(result)
 

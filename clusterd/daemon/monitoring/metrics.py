@@ -145,7 +145,10 @@ def _cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
 
 
 def _problem_metric(problems: Iterable[ProblemDocument], remotes: set[str]) -> Metric:
-    """Leave out what is planned, and what the nodes with quorum know better."""
+    """Return the metric `clusterd_problem`, without planned or last-known problems.
+
+    The nodes with quorum report the current state of the last-known ones.
+    """
     shared = {f"node {each}": "remote members" for each in remotes}
     found = dict.fromkeys(
         (each["kind"], each["severity"], shared.get(subject, subject))

@@ -268,8 +268,9 @@ class Agent:
     def _send(
         self, tree: list[Record], attributes: Mapping[str, dict[str, Any] | None]
     ) -> tuple[Report | None, set[str]]:
-        """Return the report, unless every request is refused, and the refused ids.
+        """Send a load balancer's objects to the cluster.
 
+        Returns its report (None if it refused every request) and the refused IDs.
         An object that is refused or in ERROR stays in the cluster as it was.
         """
         deleted = _deleted_ids(tree)

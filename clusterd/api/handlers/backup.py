@@ -93,9 +93,8 @@ async def back_up(context: RequestContext, emit: Emit) -> _Sent:
         k: v for k, v in (await support.read_secrets()).items() if k not in behind
     }
     warnings[:0] = [
-        f"secret {name} is outdated on this node, and therefore not in the backup"
-        if name in behind
-        else f"secret {name} is missing on this node, and therefore in the backup"
+        f"secret {name} is {'outdated' if name in behind else 'missing'} on this node,"
+        " so the backup does not contain it"
         for name in sorted({*behind, *support.missing_secrets()})
     ]
     backup = Backup(

@@ -14,6 +14,7 @@ from clusterd.cli.reference import reference_page as cli_page
 from clusterd.config.json_schema import json_schema_text
 from clusterd.config.reference import reference_page as configuration_page
 from clusterd.model.agent import AgentMetadata, AgentName
+from scripts.daemon_man_pages import daemon_man_pages
 
 ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
@@ -64,6 +65,7 @@ def pages() -> dict[str, str]:
         "reference/configuration.md": configuration_page(),
         "reference/documents.schema.json": documents_schema_text(),
         **{f"man/{name}": text for name, text in man_pages().items()},
+        **{f"man/{name}": text for name, text in daemon_man_pages().items()},
     }
 
 

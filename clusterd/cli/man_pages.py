@@ -32,7 +32,7 @@ def _page(path: list[str], command: click.Command, rest: Iterator[str]) -> str:
     lines = [
         f'.TH "{title.upper()}" "1" "" "clusterd" "clusterd"',
         ".SH NAME",
-        f"{title} \\- {_escape_roff(command.get_short_help_str(SUMMARY_LIMIT))}",
+        f"{title} \\- {escape_roff(command.get_short_help_str(SUMMARY_LIMIT))}",
         ".SH SYNOPSIS",
         *_synopsis(path, command),
         ".SH DESCRIPTION",
@@ -50,10 +50,10 @@ def _overview() -> Iterator[str]:
     for title, entries in SECTIONS.items():
         yield f'.SS "{title}"'
         for name, (_, summary) in entries.items():
-            yield from (".TP", f".BR clusterctl-{name} (1)", _escape_roff(summary))
+            yield from (".TP", f".BR clusterctl-{name} (1)", escape_roff(summary))
     yield ".SH EXIT STATUS"
     for code, meaning in EXIT_MEANINGS.items():
-        yield from (".TP", f".B {int(code)}", _escape_roff(meaning.replace("`", "")))
+        yield from (".TP", f".B {int(code)}", escape_roff(meaning.replace("`", "")))
 
 
 def _subcommand_sections(path: list[str], command: click.Command) -> Iterator[str]:
@@ -71,16 +71,16 @@ def _subcommand_sections(path: list[str], command: click.Command) -> Iterator[st
 def _synopsis(path: Iterable[str], command: click.Command) -> Iterator[str]:
     context = click.Context(command, info_name=" ".join(path))
     pieces = " ".join(command.collect_usage_pieces(context))
-    yield f".B {_escape_roff(' '.join(path))}"
-    yield _escape_roff(pieces)
+    yield f".B {escape_roff(' '.join(path))}"
+    yield escape_roff(pieces)
 
 
 def _description(command: click.Command) -> Iterator[str]:
     text, _, examples = cleandoc(command.help or "").partition(EXAMPLES)
-    yield _escape_roff(re.sub(r"\n\n+", "\n.PP\n", text.strip()))
+    yield escape_roff(re.sub(r"\n\n+", "\n.PP\n", text.strip()))
     if examples:
         yield from (".PP", "Examples:", ".PP", ".nf")
-        yield _escape_roff(dedent(examples).rstrip())
+        yield escape_roff(dedent(examples).rstrip())
         yield ".fi"
 
 
@@ -92,10 +92,10 @@ def _options(command: click.Command, title: str) -> Iterator[str]:
     if found and title:
         yield title
     for names, meaning in found:
-        yield from (".TP", f".B {_escape_roff(names)}", _escape_roff(meaning) or "\\&")
+        yield from (".TP", f".B {escape_roff(names)}", escape_roff(meaning) or "\\&")
 
 
-def _escape_roff(text: str) -> str:
+def escape_roff(text: str) -> str:
     """Escape text for roff, leaving `.PP` requests intact."""
     lines = text.replace("\\", "\\e").replace("-", "\\-").splitlines()
     return "\n".join(

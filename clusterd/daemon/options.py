@@ -23,6 +23,11 @@ SUBCOMMANDS = {
 
 def parse_arguments(arguments: list[str]) -> argparse.Namespace:
     """Return the options; exits after an error, `--help` or `--version`."""
+    return argument_parser().parse_args(arguments)
+
+
+def argument_parser() -> argparse.ArgumentParser:
+    """Return the parser of the daemon's options. Each subcommand has its own."""
     parser = argparse.ArgumentParser(
         prog="clusterd",
         formatter_class=argparse.RawDescriptionHelpFormatter,
@@ -119,4 +124,4 @@ def parse_arguments(arguments: list[str]) -> argparse.Namespace:
         help="minimum severity of log messages (default: info)",
     )
     parser.add_argument("--version", action="version", version=__version__)
-    return parser.parse_args(arguments)
+    return parser

@@ -116,8 +116,8 @@ def _log(message: str) -> None:
         os.write(sys.stderr.fileno(), f"clusterd-guard: {message}\n".encode())
 
 
-def main(arguments: Sequence[str]) -> None:
-    """Parse the options and supervise."""
+def argument_parser() -> argparse.ArgumentParser:
+    """Return the argument parser of `clusterd guard`."""
     parser = argparse.ArgumentParser(
         prog="clusterd guard",
         description="Keep the self-fencing process running when the daemon's service"
@@ -129,7 +129,12 @@ def main(arguments: Sequence[str]) -> None:
         default=Path("/run/clusterd"),
         help="the daemon's option of that name (default: %(default)s)",
     )
-    options = parser.parse_args(arguments)
+    return parser
+
+
+def main(arguments: Sequence[str]) -> None:
+    """Parse the options and supervise."""
+    options = argument_parser().parse_args(arguments)
     with suppress(OSError):  # `pidof clusterd` must find only the daemon.
         set_title([PROCESS_NAME, *arguments])
     enable_realtime(shares_memory=True)  # The guard reports what is not permitted.

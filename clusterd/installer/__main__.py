@@ -17,7 +17,7 @@ from clusterd.installer.uninstall import uninstall
 
 def main(arguments: list[str]) -> int:
     """Run a subcommand and return the exit status."""
-    options = _parser().parse_args(arguments)
+    options = argument_parser().parse_args(arguments)
     try:
         return _run(options)
     except (InstallerError, OSError) as error:
@@ -59,7 +59,8 @@ def _report(line: str) -> None:
     sys.stderr.write(f"{line}\n")
 
 
-def _parser() -> argparse.ArgumentParser:
+def argument_parser() -> argparse.ArgumentParser:
+    """Return the argument parser of the subcommands."""
     parser = argparse.ArgumentParser(prog="clusterd")
     commands = parser.add_subparsers(dest="subcommand", required=True)
     adding = commands.add_parser(

@@ -20,7 +20,7 @@ _LIBRARIES = ("fastapi", "jinja2", "uvicorn")
 
 def main() -> None:
     """Serve until SIGTERM or SIGINT."""
-    options = _parser().parse_args()
+    options = argument_parser().parse_args()
     if missing := [each for each in _LIBRARIES if find_spec(each) is None]:
         _fail(
             f"the extra `web` is not installed (missing: {', '.join(missing)})\n"
@@ -71,7 +71,8 @@ def _address(text: str) -> tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, 
     )
 
 
-def _parser() -> argparse.ArgumentParser:
+def argument_parser() -> argparse.ArgumentParser:
+    """Return the argument parser of `clusterd-web`."""
     parser = argparse.ArgumentParser(
         prog="clusterd-web",
         description="Serve the dashboard, the REST API and the Octavia API of this"

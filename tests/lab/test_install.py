@@ -104,7 +104,8 @@ def test_debian_package_installs_upgrades_and_is_removed(tmp_path: Path) -> None
         shell(host, "rm -f /usr/sbin/policy-rc.d; dpkg --install older.deb")
         shell(host, "systemctl is-enabled clusterd clusterd-drain")
         assert host.state("clusterd-web") == "inactive"
-        assert path_on(host, "/usr/share/man/man1/clusterctl.1.gz").is_file()
+        for name in ("clusterctl", "clusterd", "clusterd-web"):
+            assert path_on(host, f"/usr/share/man/man1/{name}.1.gz").is_file()
         agent = "/usr/lib/clusterd/lib/ocf/resource.d/clusterd/VIP"
         assert "<resource-agent" in shell(host, f"{agent} meta-data")
         as_nobody = "setpriv --reuid=nobody --regid=nogroup --clear-groups"

@@ -83,6 +83,8 @@ def check_installation(programs: Path, directory: Path) -> None:
         "etc/systemd/system/clusterd.service",
         "etc/systemd/system/docker-.scope.d/clusterd.conf",
         "usr/local/share/man/man1/clusterctl.1",
+        "usr/local/share/man/man1/clusterd.1",
+        "usr/local/share/man/man1/clusterd-web.1",
     ):
         assert (root / name).is_file()
     clusterd = root / "usr/bin/clusterd"

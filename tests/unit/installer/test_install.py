@@ -78,6 +78,8 @@ def test_install_writes_and_enables_everything_once(machine: Machine) -> None:
         f"{UNITS}/multi-user.target.wants/clusterd.service",
         f"{UNITS}/multi-user.target.wants/clusterd-drain.service",
         "usr/local/share/man/man1/clusterctl-move.1",
+        "usr/local/share/man/man1/clusterd.1",
+        "usr/local/share/man/man1/clusterd-web.1",
         "usr/local/share/bash-completion/completions/clusterctl",
         "usr/local/share/zsh/site-functions/_clusterctl",
     }

@@ -10,6 +10,7 @@ from clusterd.agents.metadata import parse_metadata
 from clusterd.api.reference import reference_page as api_page
 from clusterd.cli.documents_schema import documents_schema_text
 from clusterd.cli.man_pages import man_pages
+from clusterd.cli.problem_help import reference_sections as problem_sections
 from clusterd.cli.reference import reference_page as cli_page
 from clusterd.config.json_schema import json_schema_text
 from clusterd.config.reference import reference_page as configuration_page
@@ -19,6 +20,9 @@ from scripts.daemon_man_pages import daemon_man_pages
 ROOT = Path(__file__).resolve().parent.parent
 DOCS = ROOT / "docs"
 AGENTS = ROOT / "resource_agents"
+PROBLEMS_MARKER = (
+    "<!-- scripts/docs generates the rest from clusterd/cli/problem_entries.py. -->"
+)
 
 
 def agents_page() -> str:
@@ -55,6 +59,13 @@ def _parameters(metadata: AgentMetadata) -> str:
     return "\n".join(rows)
 
 
+def problems_page() -> str:
+    """Return the problem reference: its text up to the marker, then the entries."""
+    page = (DOCS / "reference/problems.md").read_text()
+    introduction = page[: page.index(PROBLEMS_MARKER)]
+    return f"{introduction}{PROBLEMS_MARKER}\n\n{problem_sections()}"
+
+
 def pages() -> dict[str, str]:
     """Return every generated page by its path under `docs`."""
     return {
@@ -64,6 +75,7 @@ def pages() -> dict[str, str]:
         "reference/cluster.schema.json": json_schema_text(),
         "reference/configuration.md": configuration_page(),
         "reference/documents.schema.json": documents_schema_text(),
+        "reference/problems.md": problems_page(),
         **{f"man/{name}": text for name, text in man_pages().items()},
         **{f"man/{name}": text for name, text in daemon_man_pages().items()},
     }

@@ -71,7 +71,7 @@ SECTIONS = {
         "report": ("report:report", "Collect a diagnostic archive."),
     },
     "About clusterctl": {
-        "help": ("help:help_", "Explain a command, error code or exit code."),
+        "help": ("help:help_", "Explain a command, problem, error or exit code."),
         "version": ("help:version", "Print the client and daemon versions."),
         "completion": ("help:completion", "Print a shell completion script."),
     },

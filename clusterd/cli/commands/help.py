@@ -33,19 +33,32 @@ class VersionsDocument(TypedDict):
 @click.argument("words", nargs=-1)
 @click.pass_context
 def help_(ctx: click.Context, words: tuple[str, ...]) -> None:
-    """Explain a command, an error code or an exit code.
+    """Explain a command, a problem in `status`, an error code or an exit code.
+
+    `help problems` lists the kinds of problem with their typical text. Add a line
+    from `status`, or some words, to see what that problem means and what to do next.
+    No daemon is needed.
 
     Examples:
       clusterctl help
       clusterctl help resource create
+      clusterctl help problems
+      clusterctl help problems 'web is blocked on node1'
+      clusterctl help no-quorum
       clusterctl help E-NOT-STAY
       clusterctl help 7
     """
+    from clusterd.cli import problem_entries, problem_help  # noqa: PLC0415  # Only `help` needs them.
+
     first = words[0] if words else ""
     if first in ERROR_CODES:
         click.echo(f"{first}: {ERROR_CODES[first]}")
     elif first.isdigit() and int(first) in EXIT_MEANINGS:
         click.echo(f"exit {first}: {EXIT_MEANINGS[Exit(int(first))]}")
+    elif first == "problems":
+        click.echo(problem_help.problems_help(" ".join(words[1:])))
+    elif first in problem_entries.ENTRIES:
+        click.echo(problem_help.entry_help(problem_entries.ENTRIES[first]))
     else:
         click.echo(_command_help(ctx.find_root(), words))
 

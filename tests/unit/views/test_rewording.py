@@ -252,8 +252,8 @@ def test_commands_in_a_hint_are_found_whatever_the_prose(prose):
 
 
 def test_every_problem_kind_is_documented():
-    tables = (ROOT / "docs/reference/problems.md").read_text().partition("\n## ")[2]
+    page = (ROOT / "docs/reference/problems.md").read_text()
 
-    documented = re.findall(r"^\| `([a-z-]+)`", tables, re.MULTILINE)
+    documented = re.findall(r"^### `([a-z-]+)`$", page, re.MULTILINE)
 
     assert sorted(documented) == sorted(get_args(ProblemKind))

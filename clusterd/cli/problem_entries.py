@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from clusterd.state.documents import ProblemKind
 
-PLACEHOLDERS = ("ADDRESS", "COUNT", "NAME", "NODE", "TEXT", "TIME")
+PLACEHOLDERS = ("ADDRESS", "CERTIFICATE", "COUNT", "NAME", "NODE", "TEXT", "TIME")
 """The words in `ProblemEntry.texts` that stand for a variable part."""
 
 
@@ -36,6 +36,7 @@ _CLUSTER = (
         what="`quorum`",
         texts=(
             "no quorum",
+            "no quorum: this node sees COUNT of COUNT votes",
             "NODE starts nothing until NODE answers",
         ),
         meaning=(
@@ -114,10 +115,9 @@ _CLUSTER = (
             "`certificates`; for a service's certificate, the load balancer or resource"
         ),
         texts=(
-            "the cluster CA expires in TIME",
-            "the certificate NAME expires in TIME",
-            "the certificate NAME has expired",
-            "the certificate NAME is not valid yet",
+            "CERTIFICATE expires in TIME",
+            "CERTIFICATE has expired",
+            "CERTIFICATE is not valid yet",
         ),
         meaning=(
             "A CA, certificate or revocation list expires soon, has expired or is not"
@@ -244,10 +244,7 @@ _NODES = (
     ProblemEntry(
         kind="node-pending",
         what="`node NODE`",
-        texts=(
-            "added to the cluster, but has not come online yet",
-            "added to the cluster, but have not come online yet",
-        ),
+        texts=("added to the cluster, but has not come online yet",),
         meaning="The node was added, but has not come online yet.",
         command="clusterctl status",
         advice=(
@@ -533,7 +530,6 @@ _RESOURCES = (
         texts=(
             "NAME is down",
             "NAME is blocked on NODE",
-            "NAME are blocked on NODE",
             "NAME is being recovered after a failure",
             "NAME: COUNT of COUNT instances running",
         ),
@@ -559,6 +555,7 @@ _RESOURCES = (
             "NAME is not running yet",
             "NAME is being recovered after a failure",
             "NAME: COUNT of COUNT instances running",
+            "NAME: COUNT of COUNT instances running: NODE is offline; TEXT",
             "fence device NAME is not monitored",
         ),
         meaning=(
@@ -573,7 +570,7 @@ _RESOURCES = (
     ProblemEntry(
         kind="resource-on-lost-node",
         what="the resource or instance",
-        texts=("it may still be running on lost TEXT",),
+        texts=("it may still be running on lost node",),
         meaning=(
             "The resource may still be running on a lost node, so the cluster does not"
             " start it elsewhere yet."
@@ -590,7 +587,6 @@ _RESOURCES = (
         what="the resource or instance",
         texts=(
             "NAME: COUNT of COUNT instances running: NODE is offline",
-            "NAME: COUNT of COUNT instances running: NODE are offline",
             "NAME are missing instances",
         ),
         meaning="A clone lacks instances because nodes are offline.",
@@ -709,7 +705,7 @@ _RESOURCES = (
         meaning=(
             "The resource was removed from the configuration, and its stop has failed."
         ),
-        command="clusterctl history NAME",
+        command="clusterctl history",
         advice=(
             "Correct the cause of the failed stop, then run `clusterctl cleanup NAME`."
         ),
@@ -787,7 +783,10 @@ _RESOURCES = (
     ProblemEntry(
         kind="no-failover",
         what="the resource, or `the cluster` if it applies to all resources",
-        texts=("NAME cannot fail over",),
+        texts=(
+            "NAME cannot fail over",
+            "NAME cannot fail over: NAME cannot start on NODE",
+        ),
         meaning="The resource runs now, but would stay down if its node failed.",
         command="clusterctl cluster health",
         advice=(

@@ -12,6 +12,7 @@ from clusterd.cli.problem_entries import ENTRIES, PLACEHOLDERS, SECTIONS, Proble
 _WIDTH = 80
 _LABEL_WIDTH = 11
 _PLACEHOLDER = re.compile("|".join(PLACEHOLDERS))
+_SINGULAR = {"are": "is", "have": "has"}
 
 
 def problems_help(query: str) -> str:
@@ -35,7 +36,7 @@ def find_entries(query: str) -> list[ProblemEntry]:
     A line finds the entries with the longest typical text that it contains. If it
     contains none, the result is the entries that have all of its words.
     """
-    query = " ".join(query.lower().replace("`", "").split())
+    query = _normalized(query.partition("→")[0])  # Without the suggested step.
     if query in ENTRIES:
         return [ENTRIES[query]]
     lengths = {
@@ -47,15 +48,21 @@ def find_entries(query: str) -> list[ProblemEntry]:
     return [entry for entry in ENTRIES.values() if _has_words(entry, query.split())]
 
 
+def _normalized(text: str) -> str:
+    """Return `text` in lower case, with single spaces and with singular verbs."""
+    words = text.lower().replace("`", "").split()
+    return " ".join(_SINGULAR.get(word, word) for word in words)
+
+
 def _matched_length(text: str, line: str) -> int:
     """Return the length of the fixed parts of `text`, or 0 if `line` lacks one.
 
     The parts must occur in `line` in their order.
     """
-    parts = _PLACEHOLDER.split(text)
+    parts = _normalized(_PLACEHOLDER.sub("*", text)).split("*")
     rest = f" {line} "
     for part in parts:
-        position = rest.find(part.lower())
+        position = rest.find(part)
         if position < 0:
             return 0
         rest = rest[position + len(part) :]
@@ -63,22 +70,28 @@ def _matched_length(text: str, line: str) -> int:
 
 
 def _has_words(entry: ProblemEntry, words: Sequence[str]) -> bool:
-    content = " ".join((entry.kind, *entry.texts, entry.meaning)).lower()
-    return all(word in content for word in words)
+    content = _normalized(" ".join((entry.kind, *entry.texts, entry.meaning)))
+    return bool(words) and all(word in content for word in words)
 
 
 def entry_help(entry: ProblemEntry) -> str:
     """Return what `clusterctl help KIND` prints."""
-    advice = wrap_text(entry.advice, _WIDTH - _LABEL_WIDTH)
+    advice = _wrapped(entry.advice, _WIDTH - _LABEL_WIDTH)
     return "\n".join(
         [
-            *wrap_text(f"{entry.kind}: {entry.meaning}", _WIDTH),
+            *_wrapped(f"{entry.kind}: {entry.meaning}", _WIDTH),
             "",
             *_labelled("  Status:", entry.texts, _LABEL_WIDTH),
             *_labelled("  Next:", [entry.command, *advice], _LABEL_WIDTH),
             *_labelled("  Manual:", [f"docs/{entry.page}"], _LABEL_WIDTH),
         ]
     )
+
+
+def _wrapped(text: str, width: int) -> list[str]:
+    """Wrap `text`, but keep each command in backquotes on one line."""
+    joined = re.sub("`[^`]*`", lambda code: code[0].replace(" ", "\0"), text)
+    return [line.replace("\0", " ") for line in wrap_text(joined, width)]
 
 
 def _listing() -> str:

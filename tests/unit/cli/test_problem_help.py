@@ -64,6 +64,7 @@ def test_help_shows_the_entry_without_a_daemon(tmp_path, entry):
     assert done.code == 0
     for part in (entry.meaning, entry.command, entry.advice, entry.page, *entry.texts):
         assert part in shown
+    assert all(line.count("`") % 2 == 0 for line in done.stdout.splitlines())
 
 
 def test_help_lists_every_kind_with_its_text(tmp_path):
@@ -93,6 +94,14 @@ def test_typical_text_finds_its_entry(entry):
         ),
         ("last known: node n2 is\n   lost", ["node-down"]),
         ("`rejoin-if` of db fails on n2", ["replica-rejoin"]),
+        ("a, b (group g) are blocked on n1", ["resource-failed"]),
+        ("the CA certificate staff of web has expired", ["certificate"]),
+        (
+            "web cannot fail over: web cannot start on n2: TCP port 80 of lb is closed",
+            ["no-failover"],
+        ),
+        ("node n2 is lost  → if there is no quorum at all", ["node-down"]),
+        ("→", []),
         ("NO QUORUM 1/3", ["no-quorum"]),
         ("full disk", ["disk-full", "disk-low"]),
         ("isolated", ["isolated"]),

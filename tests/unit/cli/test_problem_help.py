@@ -131,7 +131,8 @@ def test_commands_of_the_entry_are_valid(entry):
         context = click.Context(clusterctl)
         command = clusterctl
         while isinstance(command, click.Group):
-            if isinstance(command, DefaultGroup):  # `history NAME`.
+            is_named = words and command.get_command(context, words[0])
+            if isinstance(command, DefaultGroup) and not is_named:  # `history NAME`.
                 words = [next(iter(command.commands)), *words]
             _, command, words = command.resolve_command(context, words)
         command.make_context(command.name, words, parent=context)

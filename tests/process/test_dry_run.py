@@ -12,9 +12,10 @@ pytestmark = pytest.mark.process
 CONFIGURATION = (
     "resources:\n  one: {agent: clusterd:Dummy, meta: {target-role: stopped}}\n"
 )
-CHANGES = """
+LEAVE = "cluster leave --override quorum --override last-home"
+CHANGES = f"""
 cluster destroy; cluster key rotate
-cluster leave --override quorum --override last-home
+{LEAVE}
 cluster token; node address n1=ADDRESS; node reload; secret delete db; user create eve
 ui; cluster rename spare; cluster stop; cluster timing slow; maintenance on; standby n1
 cleanup; node attr set n1 rack a4; node link add n1 192.0.2.77; resource ban one n1
@@ -62,10 +63,14 @@ def test_dry_runs_are_checked_by_the_daemon_and_change_nothing():
             for each in ("init", "init --timing odd", f"join {token}", "join garbage")
         ]
 
+        assert "no voter would remain" in results.pop(LEAVE).stderr
         assert {k: v for k, v in results.items() if v.code != 10} == {}
         assert (codes, stored_files(second)) == ([10, 1, 10, 1], before)
         assert run(first, "node address n9=192.0.2.9 --dry-run").code == 5
         assert second.join(token).returncode == 0
+        first.must("wait", "n2", "--for", "online")
+        assert run(second, f"{LEAVE} --dry-run").code == 10
+        assert len(second.status()["nodes"]) == 2
 
 
 @each_release

@@ -42,8 +42,9 @@ class NodeIdentity:
 def rejoin_hint(name: str, data: Path, token_option: str = "") -> str:
     """Return how a member with unusable data becomes a member again."""
     return (
-        f"rejoin the cluster: on another member, run `clusterctl node remove {name}`"
-        f" and `clusterctl cluster token{token_option}`; on this node, run"
+        "erase this node and join again: on another member, run"
+        f" `clusterctl node remove {name}` and"
+        f" `clusterctl cluster token{token_option}`; on this node, run"
         f" `rm -r {data}`, start clusterd and run `clusterctl cluster join TOKEN`. If"
         " there is no other member, run `clusterctl cluster init` and `clusterctl"
         " cluster restore BACKUP` in place of the join"

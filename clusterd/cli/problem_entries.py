@@ -477,7 +477,7 @@ _FENCING = (
         ),
         command="clusterctl history NODE",
         advice="Make the stop succeed. Do not stop clusterd on that node before then.",
-        page="explanation/leases.md#self-reset",
+        page="explanation/self-reset.md",
     ),
     ProblemEntry(
         kind="self-reset-unusable",
@@ -492,7 +492,7 @@ _FENCING = (
             "Provide what it names as missing, such as the daemon option"
             " `--self-reset` or `CAP_SYS_BOOT`."
         ),
-        page="explanation/leases.md#self-reset",
+        page="explanation/self-reset.md",
     ),
     ProblemEntry(
         kind="watchdog-unusable",
@@ -655,7 +655,7 @@ _RESOURCES = (
             "Run it on that node to see why the stop fails. If the resource is still"
             " running there, stop it by hand."
         ),
-        page="explanation/leases.md#self-reset",
+        page="explanation/self-reset.md",
     ),
     ProblemEntry(
         kind="resource-commits-blocked",

@@ -128,7 +128,8 @@ def test_commands_of_the_entry_are_valid(entry):
         program, *words = shlex.split(typed)
         if program != "clusterctl":
             continue
-        context = click.Context(clusterctl)
+        # Click caches a command's help option with the names of its first context.
+        context = click.Context(clusterctl, **clusterctl.context_settings)
         command = clusterctl
         while isinstance(command, click.Group):
             is_named = words and command.get_command(context, words[0])

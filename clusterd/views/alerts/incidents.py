@@ -38,8 +38,8 @@ from clusterd.views.status import described_entry
 RECOVERY = 120.0
 """Seconds after a node's return from which other problems are separate incidents."""
 UPDATE_GAP = 300.0
-"""Seconds between two updates, unless the second has a new outage. A member or mark
-that is absent for as long is forgotten, so that its return is reported."""
+"""Seconds between two updates, unless the second is urgent. A member or mark that is
+absent for as long is forgotten, so that its return is reported."""
 _MEMBER, _ERROR, _OUTAGE = "+", "error ", "outage "
 _FROM_LOST_NODE = ("resource-on-lost-node", "resource-hosts-offline")
 _INDEPENDENT = ("certificate", "provider-token", "disk-", "host-alert-")
@@ -194,8 +194,8 @@ class IncidentTracker:
         if added := words - told - marks.keys():
             extent, timers.changed = extent | added, now
         due = [mark for mark, since in timers.untold.items() if now - since >= GATHER]
-        is_outage = any(mark.startswith(_OUTAGE) for mark in due)
-        if is_outage or (due and now - timers.updated >= UPDATE_GAP):
+        is_urgent = any(_is_urgent(mark, marks[mark]) for mark in due)
+        if is_urgent or (due and now - timers.updated >= UPDATE_GAP):
             timers.updated = timers.changed = now
             worst = max((marks[mark] for mark in due), key=_rank)
             extent |= marks.keys()
@@ -270,6 +270,12 @@ def _marks(found: Problems, state: Replicated) -> dict[str, Problem]:
             words.append(_OUTAGE + document["what"])
         marks |= dict.fromkeys(words, problem)
     return marks
+
+
+def _is_urgent(mark: str, problem: Problem) -> bool:
+    """Tell whether a mark is an outage or a failed fencing."""
+    kind = problem["document"].get("kind")
+    return mark.startswith(_OUTAGE) or kind == "fencing-failed"
 
 
 def _rank(problem: Problem) -> tuple[bool, ...]:

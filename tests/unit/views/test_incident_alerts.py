@@ -264,6 +264,20 @@ def test_update_is_sent_for_an_error_and_at_once_for_an_outage(site):
         assert len(site.tell(seconds)) == count, number
 
 
+def test_failed_fencing_is_sent_once_without_waiting_for_the_last_update(site):
+    lost = a_problem("node-down", "node n3", severity="error")
+    waiting = a_problem("resource-on-lost-node", "web", severity="error", outage=True)
+    site.added = [lost]
+    site.tell(30)
+    site.added = [lost, waiting]
+    assert [each[:7] for each in site.tell(30)] == ["update:"]
+
+    site.added = [a_problem("fencing-failed", "node n3", severity="error"), waiting]
+
+    (update,) = site.tell(60)
+    assert update.startswith("update: error: node n3")
+
+
 def test_update_is_sent_when_the_agent_asks_for_a_step(site):
     site.added = [a_problem("resource-degraded", "job", cause="it is starting")]
     site.tell(40)

@@ -743,8 +743,8 @@ _RESOURCES = (
         texts=("NAME did not stop cleanly on NODE, and was killed",),
         meaning=(
             "The stop of a healthy resource failed or timed out, so its node killed it."
-            " It may have lost work that was in progress. Its next start on that node"
-            " also ends the warning."
+            " It may have lost work that was in progress. Its next clean stop on that"
+            " node also ends the warning."
         ),
         command="clusterctl history NAME",
         advice=(

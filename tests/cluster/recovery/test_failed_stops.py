@@ -18,7 +18,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.resource import Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.expectations import Trace, expectations
-from clusterd.state.command import CleanUp, SetHold
+from clusterd.state.command import CleanUp, ClearHold, SetHold
 from clusterd.views.stops import override_hint
 from tests.cluster.configured import calls, running
 from tests.cluster.harness import N1, N2, N3, three
@@ -170,7 +170,7 @@ def test_ignored_failure_of_a_scripts_stop_is_a_problem_until_a_cleanup():
     assert "stop-failure-ignored" not in problems(world, N1)
 
 
-def test_stop_that_needs_a_kill_is_recorded_and_is_a_problem_until_a_cleanup():
+def world_whose_stops_need_a_kill():
     world = running(APP.format(more=""))
     computer = world.computers[N1]
     run = computer.run
@@ -181,6 +181,31 @@ def test_stop_that_needs_a_kill_is_recorded_and_is_a_problem_until_a_cleanup():
         return run(effect, wall)
 
     computer.run = time_out_unless_forced
+    return world
+
+
+def test_stop_that_needs_a_kill_is_still_a_problem_after_a_start_there():
+    world = world_whose_stops_need_a_kill()
+    standby = Hold(kind=HoldKind.STANDBY, node=N1)
+    world.request(N1, SetHold(hold=standby))
+    world.until(lambda: has_moved(world))
+    world.request(N1, ClearHold(kind=HoldKind.STANDBY, node=N1))
+    world.request(N1, SetHold(hold=replace(standby, node=N2)))
+    world.request(N1, SetHold(hold=replace(standby, node=N3)))
+    world.run(10)
+    last = [each for each in world.state(N1).history if each.kind == "started"][-1]
+
+    world.request(N1, CleanUp(node=N2))
+    after_other_cleanup = problems(world, N1)
+    world.request(N1, CleanUp(resource="app", node=N1))
+
+    assert last.node == N1
+    assert after_other_cleanup["stop-forced"]["hosts"] == [N1]
+    assert "stop-forced" not in problems(world, N1)
+
+
+def test_stop_that_needs_a_kill_is_recorded_and_is_a_problem_until_a_cleanup():
+    world = world_whose_stops_need_a_kill()
     world.request(N1, SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
     world.until(lambda: has_moved(world))
     world.run(1)

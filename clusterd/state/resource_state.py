@@ -7,6 +7,7 @@ maintenance.
 from collections.abc import Iterator
 from enum import Enum
 
+from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Ticket
@@ -93,6 +94,20 @@ def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> boo
     chain = [*own, top.meta, replicated.configuration.resource_defaults]
     siblings = {each.name for each in primitives_of(top)} - {name}
     return not _why_unmanaged(names_within(top) - siblings, chain, replicated)
+
+
+def is_standing_by(node: NodeName, name: ResourceName, replicated: Replicated) -> bool:
+    """Tell whether a managed primitive is stopped on `node` and runs on another."""
+    top, status = replicated.configuration.top_of(name), replicated.status
+    own = status.of(node, name)
+    if top is None or own is None or own.pending or may_be_active(own):
+        return False
+    others = (status.of(each, name) for each in status.nodes_with(name))
+    return (
+        any(each and _settled(each) is Presence.ACTIVE for each in others)
+        and is_managed(top, name, replicated)
+        and not in_maintenance(node, replicated)
+    )
 
 
 def why_stopped(top: Resource, replicated: Replicated) -> str:

@@ -15,7 +15,7 @@ from clusterd.views.incident_rules import GATHER, HOLD
 from clusterd.views.incidents import incidents
 from scripts.lab.rack import NETWORK
 from scripts.lab.storm import schedule
-from scripts.lab.storm.administrator import ACTS, WITH_EVENT, administrator
+from scripts.lab.storm.administrator import ACTS, BLOCK_FILE, WITH_EVENT, administrator
 from scripts.lab.storm.alerts import ALERT, INCIDENT_ALERT, Alerts
 from scripts.lab.storm.commands import apply_step, default_commands
 from scripts.lab.storm.inspection import current_placement
@@ -23,7 +23,9 @@ from scripts.lab.storm.pair import PairRunner
 from scripts.lab.storm.rounds import RoundRunner
 from scripts.lab.storm.schedule import Injection
 from scripts.lab.storm.site import running_site
+from scripts.lab.storm.workload import DEPOT_UNIT
 from scripts.lab.testbed import wall_now
+from scripts.lab.waiting import wait_until
 from tests.lab.debian import can_install_packages, clusterd_package
 from tests.lab.packaged_pair import ADDRESS, packaged_pair
 
@@ -76,12 +78,26 @@ def report(text):
     sys.stdout.write(f"{text}\n")
 
 
+def assert_standby_refuses_a_manual_start(site):
+    """Start the unit on the node where it has never run."""
+    state = ("systemctl", "show", "--value", "-p", "ActiveState", DEPOT_UNIT)
+    hosts = (site.hosts[each] for each in site.voters)
+    (idle,) = (each for each in hosts if each.run(*state).strip() == "inactive")
+    loaded = f"systemctl show -p Documentation {DEPOT_UNIT}"
+    wait_until("the block", lambda: BLOCK_FILE in idle.run("sh", "-c", loaded))
+
+    answer = idle.run("sh", "-c", f"! systemctl start {DEPOT_UNIT} 2>&1")
+
+    assert "Assertion failed" in answer
+
+
 def test_each_act_is_repaired_or_reported_and_cleanup_hides_nothing(package, tmp_path):
     """The storm has the acts without an event, and all times of the cleanup."""
     with storm_site(tmp_path, package, "storage") as site:
         runner = PairRunner(site, 90.0, report)
         runner.await_recovery("in the new cluster")
         with administrator(runner) as acting:
+            assert_standby_refuses_a_manual_start(site)
             for name in (e for e, act in ACTS.items() if act.limit == WITH_EVENT):
                 acting.perform(name, cleanup_after=4.0 if name == "mount" else None)
             site.ctl("resource reload depot-server --yes --wait")

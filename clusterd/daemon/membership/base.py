@@ -13,6 +13,7 @@ from clusterd.daemon.engine.base import AnyEngine
 from clusterd.daemon.engine.host_observer import HostObserver
 from clusterd.daemon.membership.certificates import CertificateManager, watch_expiry
 from clusterd.daemon.membership.shutdown_standby import end_shutdown_standby
+from clusterd.daemon.membership.unit_blocks import keep_unit_blocks
 from clusterd.daemon.monitoring.expiry import watch_service_certificates
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.peers.agent_queries import validate_resources
@@ -21,9 +22,6 @@ from clusterd.daemon.peers.port_tests import PortTester
 from clusterd.daemon.peers.readiness import ReadinessTester, watch_tools
 from clusterd.daemon.peers.readiness_watch import ReadinessWatch
 from clusterd.host.clock import steady_time, wall_time
-from clusterd.host.systemd.unit_boot import boot_blocks, save_boot_blocks
-from clusterd.host.systemd.unit_files import is_systemd_running
-from clusterd.model.configuration import Configuration
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.state.command import SetAttributes
@@ -43,8 +41,6 @@ E_co = TypeVar("E_co", bound=AnyEngine, covariant=True)
 
 _DISK_CHECK_INTERVAL = 2.0
 _COMMIT_TIMEOUT = 3.0
-_BOOT_BLOCKS_INTERVAL = 1.0
-"""Seconds between two updates, however often the state changes."""
 
 
 class Membership(ABC, Generic[E_co]):
@@ -89,10 +85,11 @@ class Membership(ABC, Generic[E_co]):
         if not engine.identity.is_witness:
             self._spawn(HostObserver(engine, paths).run())
         self._spawn(end_shutdown_standby(engine, paths.run))
-        self._spawn(_keep_boot_blocks(engine, paths.boot_blocks, log))
+        is_connected = partial(_is_connected, engine)
+        self._spawn(keep_unit_blocks(engine, paths.boot_blocks, is_connected, log))
         if not engine.identity.is_witness:
             self._spawn(watch_tools(engine, paths))
-            self._spawn(self._readiness.run(partial(_is_connected, engine)))
+            self._spawn(self._readiness.run(is_connected))
             if not engine.identity.is_remote:
                 self._spawn(self._ports.run())
                 self._spawn(watch_service_certificates(engine, paths.secrets))
@@ -160,38 +157,3 @@ def _free_level(directory: Path) -> DiskLevel:
     if found.f_files and not found.f_favail:
         return "full"
     return disk_level(found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize)
-
-
-async def _keep_boot_blocks(
-    engine: AnyEngine, directory: Path, log: Callable[[Note], None]
-) -> None:
-    """Keep systemd from starting, at boot, units that must run on only one node.
-
-    The drop-in files (see `host.systemd.unit_boot`) are updated after each state
-    change, because a unit's workers are known only after its probe.
-    """
-    last_error = ""
-    while is_systemd_running():
-        state = engine.state()
-        try:
-            # Without a version the log may not have been replayed yet.
-            if state.members if engine.identity.is_remote else state.versions:
-                await asyncio.to_thread(
-                    _save_boot_blocks, directory, state.configuration
-                )
-            last_error = ""
-        except OSError as error:
-            if str(error) != last_error:
-                text = (
-                    "cannot write the files that prevent cluster-managed systemd units"
-                    f" from starting at boot: {error}"
-                )
-                log(Note(name="boot-blocks", level=Level.WARNING, text=text))
-            last_error = str(error)
-        await asyncio.sleep(_BOOT_BLOCKS_INTERVAL)
-        if not last_error:
-            await engine.runtime.changed(state.index)
-
-
-def _save_boot_blocks(directory: Path, configuration: Configuration) -> None:
-    save_boot_blocks(directory, boot_blocks(configuration))

@@ -3,7 +3,7 @@
 `/run` is empty after a boot, so the blocks of `host.systemd.units` are gone and
 systemd would start an enabled unit beside the instance on another node. The daemon
 therefore keeps a copy of the blocks on disk, which `clusterd-boot-block.service`
-installs at boot.
+installs at boot. The same files block a unit that has not run here since then.
 """
 
 import re
@@ -15,7 +15,12 @@ from pathlib import Path
 from clusterd.agent_calls.unit_name import full_name, template
 from clusterd.host.agent_files import agent_argv
 from clusterd.host.files import write_atomically
-from clusterd.host.systemd.unit_drop_ins import DROP_IN, drop_in_text
+from clusterd.host.systemd.unit_drop_ins import (
+    DROP_IN,
+    drop_in_text,
+    has_drop_in,
+    write_drop_in,
+)
 from clusterd.host.systemd.unit_files import (
     RUNTIME_UNIT_DIRECTORY,
     TRIGGER_KINDS,
@@ -25,7 +30,7 @@ from clusterd.host.systemd.unit_files import (
     is_systemd_running,
     real_name,
 )
-from clusterd.host.systemd.units import UnitFacts, UnitLease, unit_of
+from clusterd.host.systemd.units import UnitFacts, UnitLease, started_units, unit_of
 from clusterd.model.configuration import Configuration
 from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.inheritance import plain_params
@@ -92,27 +97,41 @@ def enabled_units(configuration: Configuration) -> dict[ResourceName, tuple[str,
     return found
 
 
-def boot_blocks(configuration: Configuration) -> dict[Path, str]:
-    """Return the files that block the exclusive units, relative to the unit directory.
+def boot_blocks(units: Iterable[str]) -> dict[Path, str]:
+    """Return the files that block these units, relative to the unit directory.
 
     A unit without a record is left out: the cluster has never probed it on this node.
     """
     workers: dict[Path, str] = {}
     resources: dict[Path, str] = {}
-    for unit in exclusive_units(configuration, only_leased=True).values():
+    for unit in units:
         lease = UnitLease(unit)
         facts = lease.facts()
         if facts is None:
             continue
         resources |= lease.files_when_blocked(UnitFacts(name=unit, units=facts.units))
-        for index, name in enumerate(facts.units):
-            text = drop_in_text(
-                name, lease.block_file, is_worker=index > 0, ordered=False
-            )
+        for index, (name, text) in enumerate(_drop_ins(lease, facts)):
             drop_in = drop_in_directory(name) / DROP_IN
             (workers if index else resources)[drop_in] = text
     files = workers | resources
     return {path.relative_to(RUNTIME_UNIT_DIRECTORY): files[path] for path in files}
+
+
+def block_idle_unit(unit: str) -> bool:
+    """Block a probed unit; return whether systemd must reload. Raises OSError.
+
+    No action on the unit may run meanwhile. One that is started is left to its probe.
+    """
+    lease = UnitLease(unit)
+    facts = lease.facts()
+    if facts is None or not started_units().isdisjoint(facts.units):
+        return False
+    missing = [each for each in _drop_ins(lease, facts) if not has_drop_in(each[0])]
+    for name, text in missing:
+        write_drop_in(name, text, ())
+    lease.arm()
+    lease.block()
+    return bool(missing)
 
 
 def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
@@ -129,6 +148,13 @@ def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
         if not file.exists() or file.read_bytes() != text.encode():
             file.parent.mkdir(parents=True, exist_ok=True)
             write_atomically(file, text.encode(), mode=0o644)
+
+
+def _drop_ins(lease: UnitLease, facts: UnitFacts) -> Iterator[tuple[str, str]]:
+    """Yield the name and the drop-in of a blocked unit, and then of its workers."""
+    for index, name in enumerate(facts.units):
+        text = drop_in_text(name, lease.block_file, is_worker=index > 0, ordered=False)
+        yield name, text
 
 
 def _enabling_links() -> Iterator[tuple[str, str]]:

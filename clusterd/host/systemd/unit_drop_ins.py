@@ -83,6 +83,11 @@ def remove_drop_in(unit: str) -> bool:
     return bool(files)
 
 
+def has_drop_in(unit: str) -> bool:
+    """Return whether the unit has our drop-in."""
+    return bool(_own_files(unit))
+
+
 def is_resource(unit: str) -> bool:
     """Return whether the cluster manages this unit as a resource of its own."""
     return any(

@@ -58,9 +58,9 @@ nft list table inet closed >/dev/null 2>&1 && echo firewall
 true
 """
 _WHOLE = ["address", "route", "mount", "unit", "process", "job"]
-_BLOCK_FILE = (
-    f"/run/systemd/system/{DEPOT_UNIT}.service.d/clusterd-called-off-its-start"
-)
+BLOCK_FILE = f"/run/systemd/system/{DEPOT_UNIT}.service.d/clusterd-called-off-its-start"
+_FORCE_START = f"rm -f {BLOCK_FILE} && systemctl start {DEPOT_UNIT}"
+"""The daemon may restore the block in between, but at most once a second."""
 _CLOSE = (
     "nft 'add table inet closed; add chain inet closed input"
     " {{ type filter hook input priority 0; }};"
@@ -118,7 +118,7 @@ ACTS = {
         restarts_nothing=True,
     ),
     "start-unit": Act(
-        command=f"rm -f {_BLOCK_FILE}; systemctl start {DEPOT_UNIT}",
+        command=f"{_FORCE_START} || {{{{ {_FORCE_START}; }}}}",
         undo=f"systemctl stop {DEPOT_UNIT}",
         cause=DEPOT_UNIT,
         is_on_holder=False,

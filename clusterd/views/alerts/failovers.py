@@ -133,7 +133,7 @@ class FailoverFinder:
     def _on_arrival(self, key: str, entry: HistoryDocument) -> HistoryDocument | None:
         name, node = entry["resource"], entry["node"]
         self._places[key] = node
-        fault = self._faults.pop(key, None)
+        fault = self._take_fault(key, node)
         if fault is None or (fault.is_loss and ":" in key and fault.node == node):
             return None  # A clone instance that returns with its node did not move.
         what = name if key == name else f"the promoted role of {name.partition(':')[0]}"
@@ -150,6 +150,20 @@ class FailoverFinder:
         }
         failover.pop("summary", None)
         return failover
+
+    def _take_fault(self, key: str, node: str) -> _Fault | None:
+        """Return and forget the fault that the arrival of `key` on `node` ends.
+
+        Clone instances that start together may exchange their numbers.
+        """
+        fault = self._faults.pop(key, None)
+        clone, is_instance, _ = key.partition(":")
+        if fault is not None and fault.node != node and is_instance:
+            for other, local in self._faults.items():
+                if other.startswith(f"{clone}:") and local.node == node:
+                    self._faults[other] = fault
+                    return local
+        return fault
 
 
 def _role(instance: str) -> str:

@@ -361,8 +361,11 @@ def _failovers(
         if found is None or found["at_wall"] < began_wall - GATHER:
             continue
         name, source, target = found["subjects"]
+        title = found.get("title") or name.partition(":")[0]
+        if moves.get(title) == source != target:
+            del moves[title]  # It has left that node again.
         if subject in (f"node {source}", service_of(name, state)):
             texts.append(found["text"].removeprefix("failover: "))
             if source != target:
-                moves[found.get("title") or name.partition(":")[0]] = target
+                moves[title] = target
     return texts, [f"{name} to {target}" for name, target in moves.items()]

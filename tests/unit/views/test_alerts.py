@@ -384,6 +384,19 @@ def test_clone_instance_on_a_replacement_node_is_no_failover() -> None:
     )
 
 
+def test_clone_instances_that_exchange_their_numbers_have_not_moved() -> None:
+    events = ("failed db:0 n1", "failed db:1 n2", "started db:0 n2", "started db:1 n1")
+    common = {"at_wall": 0.0, "transition": "", "operation": "monitor", "cause": "x"}
+    finder = FailoverFinder()
+
+    found = [
+        finder.read({**common, "kind": kind, "resource": name, "node": at, "text": ""})
+        for kind, name, at in map(str.split, events)
+    ]
+
+    assert [each["subjects"][1:] for each in found if each] == [["n2"] * 2, ["n1"] * 2]
+
+
 def test_failed_promotion_beside_a_promoted_instance_is_no_failover() -> None:
     events = ("promoted db:0 n1", "failed db:2 n3", "promoted db:1 n2")
     common = {"at_wall": 0.0, "transition": "t", "operation": "promote", "cause": "x"}

@@ -92,6 +92,23 @@ def test_lost_node_and_its_return_are_one_incident(site):
     assert len({each["incident"]["id"] for each in site.messages}) == 1
 
 
+def test_update_omits_a_move_to_a_node_that_was_lost_afterwards():
+    site = Site(SITE.replace("prefers: n2}", "prefers: n3}"))
+    del site.nodes["n1"]
+    site.backend.lose("n1")
+    site.backend.settle()
+    assert "vip to n2" in site.tell(30)[0]
+    del site.nodes["n2"]
+    site.backend.lose("n2")
+    site.backend.settle()
+
+    site.added = [a_problem("fencing-failed", "node n1", severity="error")]
+
+    updates = [each for each in site.tell(30) if each.startswith("update:")]
+    assert updates
+    assert not any("vip to n2" in each for each in updates)
+
+
 def test_problem_that_outlasts_the_return_of_a_node_gets_its_own_incident(site):
     site.backend.lose("n3")
     site.backend.settle()

@@ -32,6 +32,7 @@ _CAUSES = (
     ("Network is unreachable", "network is unreachable"),
     ("DNS resolution failed", "cannot resolve the host name"),
     ("Connection timed out", "no response"),
+    ("connect() timed out", "no response"),
     ("FD shutdown", "no response"),
 )
 # A gRPC server that rejects a certificate closes without a TLS alert.
@@ -94,9 +95,9 @@ def _explain_closed_handshake(local: LocalNode) -> str:
     except CertificateError as error:
         return f"the peer rejects this node's certificate: {error.text}"
     return (
-        "connection closed during the TLS handshake: the peer is stopping, is not a "
-        "cluster member, or rejects this node's certificate (different cluster or "
-        "wrong clock)"
+        "connection closed during the TLS handshake: a firewall drops the packets, or"
+        " the peer is stopping, is not a cluster member, or rejects this node's"
+        " certificate (different cluster or wrong clock)"
     )
 
 

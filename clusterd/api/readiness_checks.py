@@ -171,7 +171,7 @@ async def warn_unready_nodes(
         survey.ask(context, nodes, state.configuration),
         validate_changes(context, changed, state.configuration, [*nodes, *absent]),
     )
-    if errors := dict.fromkeys(_invalid_changes(changed, results)):
+    if errors := dict.fromkeys(_invalid_changes(changed, results, survey.problems())):
         return add_diagnostics(
             loaded, text, file, Code.BAD_PARAMETER, errors, _INVALID_HINT
         )
@@ -189,11 +189,26 @@ async def warn_unready_nodes(
 
 
 def _invalid_changes(
-    state: Replicated, results: Mapping[tuple[ResourceName, NodeName], ValidationResult]
+    state: Replicated,
+    results: Mapping[tuple[ResourceName, NodeName], ValidationResult],
+    problems: Mapping[_Problem, list[NodeName]],
 ) -> Iterator[str]:
-    """Yield the objections to parameters that would stop a service on every node."""
+    """Yield the objections to parameters that would stop a service on every node.
+
+    An address outside a node's subnets is one, if the agent finds no interface for it.
+    """
     finished = {key: each for key, each in results.items() if each.is_finished}
-    valid = {name for (name, _), each in finished.items() if not each.is_invalid}
+    outside = {
+        (problem.resource, node)
+        for problem, nodes in problems.items()
+        if problem.hint == _SUBNET_HINT
+        for node in nodes
+    }
+    valid = {
+        key[0]
+        for key, each in finished.items()
+        if not (each.is_invalid or (each.reason and key in outside))
+    }
     for (name, _), result in finished.items():
         top = state.configuration.top_of(name)
         if name in valid or top is None or why_stopped(top, state):

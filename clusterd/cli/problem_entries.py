@@ -540,6 +540,7 @@ _RESOURCES = (
             "NAME is blocked on NODE",
             "NAME is being recovered after a failure",
             "NAME: COUNT of COUNT instances running",
+            "NAME: COUNT of COUNT instances promoted",
         ),
         meaning=(
             "An operation of the resource has failed, and the line names it. If that"

@@ -17,6 +17,7 @@ from clusterd.model.resource import (
 )
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.rollout import Rollout, describe_instances
+from clusterd.state.activity import promoted_nodes
 from clusterd.state.bans import Bans
 from clusterd.state.documents import (
     ProblemDocument,
@@ -44,7 +45,7 @@ from clusterd.state.name_lists import abbreviate
 from clusterd.state.promotions import active_instances
 from clusterd.state.removed import removed_histories
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_state import Presence
+from clusterd.state.resource_state import Presence, wants_promotion
 from clusterd.views.degraded import degraded_problems
 from clusterd.views.disks import disk_problems, slow_disk_problems
 from clusterd.views.failover import (
@@ -402,6 +403,8 @@ def _resources(
                 kind = "resource-failed"
             hint = _failure_hint(resource, state, failed)
             yield problem(kind, "error", name, text, cause, hint)
+        elif isinstance(resource, Clone):
+            yield from _failed_promotions(resource, state, failed)
     for alike in short.values():
         yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike)
 
@@ -461,6 +464,27 @@ def _not_promoted(
     text = f"{name} has no promoted instance"
     hint = (obstacles and outdated_hint(state, clone)) or f"clusterctl explain {name}"
     return problem("resource-not-promoted", severity, name, text, cause, hint)
+
+
+def _failed_promotions(
+    clone: Clone, state: Replicated, failed: Failed
+) -> Iterator[ProblemDocument]:
+    """Report a clone that has a promoted instance, but too few because of a failure."""
+    found = [
+        each
+        for each in _failures_of(clone, failed)
+        if each.result is not None and each.result.operation == "promote"
+    ]
+    if not found or not wants_promotion(clone, state):
+        return
+    running, promoted = active_instances(state, clone), promoted_nodes(clone, state)
+    wanted = min(clone.promoted_maximum or 1, len(running))
+    found = [e for e in found if e.count.node in running.keys() - promoted]
+    if found and 0 < len(promoted) < wanted:
+        text = f"{clone.name}: {len(promoted)} of {wanted} instances promoted"
+        hint = f"correct the cause, then: clusterctl cleanup {clone.name}"
+        cause = describe_failures(found)
+        yield problem("resource-failed", "error", clone.name, text, cause, hint)
 
 
 def _down_in_maintenance(

@@ -220,3 +220,16 @@ def test_database_that_waits_for_an_override_is_no_planned_work():
     (found,) = (e for e in status["problems"] if e["kind"] == "resource-not-promoted")
     assert status["health"] == "FAILED"
     assert "--override outdated" in found["next"]
+
+
+@pytest.mark.parametrize("maximum", [1, 3])
+def test_failed_promotion_is_an_error_while_a_promoted_instance_is_missing(maximum):
+    clone = f"resource: nginx, promotable: true, promoted-max: {maximum}"
+    backend = cluster(f"clones: {{dbs: {{{clone}}}}}")
+    backend.failing, backend.seen = {("n1", "nginx", "promote")}, []
+
+    backend.rate("nginx", n1=10, n2=5, n3=5)
+
+    texts = {each["text"] for status in backend.seen for each in status["problems"]}
+    assert ("dbs: 2 of 3 instances promoted" in texts) is (maximum == 3)
+    assert any(each.endswith("but failed earlier") for each in texts) is (maximum == 1)

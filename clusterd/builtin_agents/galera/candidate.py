@@ -4,8 +4,9 @@ Each member publishes its state in a transient node attribute. The last one to r
 runs the election and gives the winner a promotion score.
 
 A second attribute, which agents before 0.6.0 neither set nor read, has the details
-`history`, `ports`, `uuid` (of a running server) and `fault`. That is `own` or `shared`
-while the server cannot commit, depending on whether its replacement would help.
+`history`, `ports`, `uuid` (of a running server), `name` (in hex, the cluster name that
+it was started with) and `fault`. That is `own` or `shared` while the server cannot
+commit, depending on whether its replacement would help.
 
 A waiting member lists in `needs` the ports on which it must receive a state transfer.
 Each serving member tests them, and lists in `blocked` those that it cannot reach.
@@ -37,7 +38,7 @@ from clusterd.builtin_agents.galera.transfer import unreachable_ports
 from clusterd.ocf.board import Board
 from clusterd.ocf.call import Call
 from clusterd.ocf.connection import is_answered
-from clusterd.ocf.faults import Failed
+from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.members import Member, this_member
 from clusterd.ocf.promotion import clear_promotion_score, set_promotion_score
@@ -50,6 +51,7 @@ PORT = GROUP_PORT
 """The replication port of a member that has published none."""
 SCORE = 100
 """The promotion score of a member that may start its server now."""
+RENAME_STEP = "change it back, or set it on all members and restart them together"
 _CONNECT_TIMEOUT = 2.0
 """Timeout in seconds for connecting to another member."""
 _PORT_TEST_WAIT = 14.0
@@ -66,6 +68,7 @@ class Report:
         fields = _parse_details(details)
         self.history = parse_history(fields.get("history"))
         self.uuid = fields.get("uuid", "")
+        self.cluster_name = _decode(fields.get("name", ""))
         self.fault = fields.get("fault", "")
         self.ports = _parse_ports(fields.get("ports", ""))
         self.needs = _parse_ports(fields.get("needs", ""))
@@ -169,6 +172,21 @@ class Candidate:
         """Return why the local data must not join the running cluster; else ""."""
         return _refusal(self._local_report, self.serving_peers())
 
+    @property
+    def cluster_name(self) -> str:
+        """The `wsrep_cluster_name` of the local server's start; empty if unknown."""
+        return self._local_report.cluster_name
+
+    def name_mismatch(self, name: str) -> str:
+        """Return why the running members would reject this cluster name; else ""."""
+        names = {each.cluster_name for each in self.serving_peers()} - {""}
+        if not names or name in names:
+            return ""
+        return (
+            f"`wsrep_cluster_name` is `{name}` here, but the running members have"
+            f" `{min(names)}`; {RENAME_STEP}"
+        )
+
     def test_transfer_ports(self) -> None:
         """Publish which of the ports that waiting members need are blocked from here.
 
@@ -236,7 +254,7 @@ class Candidate:
         if result.node != local:
             raise Failed(
                 "this node was not elected to bootstrap Galera;"
-                f" {_describe_election(result)}"
+                f" {_describe_election(result).removeprefix(IN_PROGRESS)}"
             )
         self.publish(BOOTSTRAPPING)
         # Attribute updates are totally ordered, so the second of two claimants sees the
@@ -304,6 +322,13 @@ def format_ports(ports: "Sequence[int]") -> str:
 
 def _parse_ports(text: str) -> list[int]:
     return [int(each) for each in text.split(",") if each.isdecimal()]
+
+
+def _decode(text: str) -> str:
+    try:
+        return bytes.fromhex(text).decode()
+    except ValueError:
+        return ""
 
 
 def _parse_details(text: str) -> dict[str, str]:
@@ -378,4 +403,4 @@ def _seqno(report: Report) -> int:
 def _describe_election(result: ElectionResult) -> str:
     if not result.node:
         return result.why
-    return f"{result.node} will bootstrap: {result.why}"
+    return f"{IN_PROGRESS}{result.node} will bootstrap: {result.why}"

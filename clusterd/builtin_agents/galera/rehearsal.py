@@ -4,7 +4,7 @@ import os
 import time
 
 from clusterd.builtin_agents.galera import transfer
-from clusterd.builtin_agents.galera.candidate import Report
+from clusterd.builtin_agents.galera.candidate import RENAME_STEP, Report
 from clusterd.builtin_agents.galera.settings import Settings
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
@@ -56,6 +56,15 @@ def changed_datadir(settings: Settings, running: str) -> "Iterator[str]":
         yield (
             f"the server runs on {running}, as before clusterd 0.6.0, but MariaDB's"
             f" data directory is {configured}; set parameter `datadir` to the right one"
+        )
+
+
+def changed_name(configured: str, running: str) -> "Iterator[str]":
+    """Yield a problem if the other members would reject the server after a restart."""
+    if running and configured != running:
+        yield (
+            f"the server runs with `wsrep_cluster_name` `{running}`, but would start"
+            f" with `{configured}`; {RENAME_STEP}"
         )
 
 

@@ -85,6 +85,18 @@ def test_validation_and_monitor_say_why_a_member_could_not_start(nodes, line, ca
         await_monitor(nodes[0], 191, cause)
 
 
+def test_changed_cluster_name_is_reported_before_and_at_a_restart(nodes):
+    with options(nodes[1], "wsrep_cluster_name=shop;db"):
+        rehearse_soon(nodes[1])
+        await_monitor(nodes[1], 191, "but would start with `shop;db`")
+        must(nodes[1], "demote")
+
+        refused = nodes[1].run("promote")
+
+    assert "`shop;db` here, but the running members have `my_wsrep" in refused.reason
+    must(nodes[1], "promote")
+
+
 def test_validation_finds_a_foreign_server_and_a_loopback_address(nodes):
     other = replace(nodes[0], instance="other")
     assert "that the cluster did not start" in validate(other)[1]

@@ -113,6 +113,25 @@ def test_monitors_report_what_a_failover_or_a_restart_would_meet(site):
     assert "/missing" in site.run("n1", "validate-all", level=10).reason
 
 
+def test_logical_slot_is_reported_before_and_after_a_switchover(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.configure("n1", "wal_level = logical")
+        site.bootstrap()
+        site.sql("n1", "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
+
+        assert "would lose the logical replication slots: feed" in site.rehearse("n1")
+        site.parameters["warn_logical_slots"] = "no"
+        assert [site.rehearse(each) for each in site.ports] == ["", ""]
+
+        site.must("n1", "demote")
+        site.must("n2", "promote")
+        site.settle()
+
+        assert "unused logical replication slots: feed" in site.rehearse("n1")
+        site.sql("n1", "SELECT pg_drop_replication_slot('feed')")
+        assert site.rehearse("n1") == ""
+
+
 @pytest.mark.parametrize(
     "updated",
     [

@@ -73,6 +73,7 @@ class Options(NamedTuple):
     write_alone: bool
     max_lag: float
     edit_hba: bool = True
+    warn_logical_slots: bool = True
 
 
 class Identity(NamedTuple):

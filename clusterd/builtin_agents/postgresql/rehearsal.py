@@ -50,6 +50,10 @@ SELECT json_build_object({_SHARED},
     'unarchived', (SELECT last_failed_wal FROM pg_stat_archiver
         WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
     'restore_command', current_setting('restore_command'),
+    'logical_slots', (SELECT string_agg(slot_name, ', ' ORDER BY slot_name)
+        FROM pg_replication_slots AS slot WHERE slot_type = 'logical' AND NOT temporary
+        AND NOT (pg_is_in_recovery()
+            AND (active OR to_jsonb(slot) @> '{{"synced": true}}'))),
     'xid_age', (SELECT max(age(datfrozenxid)) FROM pg_database))
 """  # noqa: S608  # Only constants.
 
@@ -94,6 +98,7 @@ def _findings(
     if local["bad_rule"]:
         yield f"it could not restart: {status.settings['hba_file']}:{local['bad_rule']}"
     yield from _pending_restart(instance, local)
+    yield from _logical_slots(instance, status, local["logical_slots"])
     # A replica needs no connection to a lost primary, and must not wait for one.
     peers = record.connected if status.is_standby else status.streaming(instance)
     reached, errors = in_parallel(
@@ -112,6 +117,24 @@ def _findings(
                 " primary, so the archive has a gap; take a new backup, then remove"
                 f" {instance.files.data / marker}"
             )
+
+
+def _logical_slots(
+    instance: Instance, status: ServerStatus, slots: str | None
+) -> Iterator[str]:
+    """Warn of the slots that a new primary would lack, or that it lacks now."""
+    if slots and status.is_standby:
+        yield (
+            f"this replica has unused logical replication slots: {slots}; subscribers"
+            " of the primary get no changes from them, so resynchronize those, and drop"
+            " the slots here"
+        )
+    elif slots and instance.peers and instance.options.warn_logical_slots:
+        yield (
+            "a failover or switchover would lose the logical replication slots:"
+            f" {slots}; their subscribers must then be resynchronized; to accept that,"
+            " set `warn_logical_slots=no`"
+        )
 
 
 def _pending_restart(instance: Instance, local: Mapping[str, Any]) -> Iterator[str]:

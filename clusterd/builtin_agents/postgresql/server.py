@@ -59,6 +59,7 @@ _DISK_SECONDS = 3.0
 def save_parameters(instance: Instance) -> None:
     """Store the parameters for `rejoin`, and the paths for later actions."""
     options = instance.options._asdict()
+    del options["warn_logical_slots"]  # Only monitors use it.
     if options["edit_hba"]:  # A waiting process of version 0.5.0 does not know it.
         del options["edit_hba"]
     instance.remember("options", json.dumps(options))

@@ -7,8 +7,11 @@ import os
 from clusterd.builtin_agents.galera.election import (
     EMPTY,
     STANDALONE,
+    Position,
     first_error,
+    has_uuid,
     mark_safe_to_bootstrap,
+    parse_position,
     parse_recovery,
     parse_state,
 )
@@ -85,9 +88,12 @@ class DataDirectory:
         if history != self.history:
             self._write(self._history_path, f"{history}\n")
 
-    def begin_join(self) -> None:
-        """Record that the cluster has all this data, so a transfer may overwrite it."""
-        self._write(self._join_path, "")
+    def begin_join(self, state: str) -> None:
+        """Record that the cluster has all this data, so a transfer may overwrite it.
+
+        `state` is what `describe` has returned for it.
+        """
+        self._write(self._join_path, state)
 
     def end_join(self) -> None:
         """Record that the data may get commits of its own from now on."""
@@ -97,17 +103,24 @@ class DataDirectory:
         """Return the state to publish: a position, EMPTY or STANDALONE.
 
         `recover` runs `mariadbd --wsrep-recover` and returns its output; it is called
-        unless the server shut down cleanly. Raises Failed if the position cannot be
-        recovered.
+        unless the server shut down cleanly. What an interrupted transfer has left is
+        EMPTY. Raises Failed if the position of other data cannot be recovered.
         """
-        position = parse_state(read_from(self._state_path))
+        saved = read_from(self._state_path)
+        position = parse_state(saved)
         if position is None and self.is_created:
+            # Galera removes the UUID before it asks for a transfer, until that is over.
+            is_interrupted = self.has_unfinished_join and not has_uuid(saved)
             output = recover()
             try:
                 position = parse_recovery(output)
             except ValueError as error:
+                if is_interrupted:
+                    return EMPTY
                 why = first_error(output)
                 raise Failed(f"{error} from {self.path}: {why}") from None
+            if is_interrupted and position and self._is_from_donor(position):
+                return EMPTY
         if position is not None:
             return str(position)
         is_partial_copy = self.has_unfinished_join
@@ -134,6 +147,11 @@ class DataDirectory:
         members still wait for the crashed identity and would reject it for 15 s.
         """
         remove_file(self._view_path)
+
+    def _is_from_donor(self, position: Position) -> bool:
+        """Tell whether a transfer has changed the position; it copies tables last."""
+        own = parse_position(read_from(self._join_path))
+        return own is None or (own.uuid, own.seqno) != (position.uuid, position.seqno)
 
     def _write(self, path: str, text: str) -> None:
         """Write a file as the directory's owner, so that a transfer can replace it."""

@@ -76,12 +76,19 @@ def parse_state(text: str) -> Position | None:
     The seqno is -1 while a server runs and after a crash. A new node may have
     `safe_to_bootstrap: 1` without any data, which is not a position either.
     """
-    fields = {}
-    for line in text.splitlines():
-        name, _, value = line.partition(":")
-        fields[name.strip()] = value.strip()
+    fields = _state_fields(text)
     last = ":last" if fields.get("safe_to_bootstrap") == "1" else ""
     return parse_position(f"{fields.get('uuid', '')}:{fields.get('seqno', '')}{last}")
+
+
+def has_uuid(text: str) -> bool:
+    """Tell whether `grastate.dat` names the cluster that the data belongs to."""
+    return _state_fields(text).get("uuid", "") not in ("", _NO_UUID)
+
+
+def _state_fields(text: str) -> dict[str, str]:
+    pairs = (line.partition(":") for line in text.splitlines())
+    return {name.strip(): value.strip() for name, _, value in pairs}
 
 
 def parse_recovery(output: str) -> Position | None:

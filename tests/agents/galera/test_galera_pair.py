@@ -21,6 +21,7 @@ from tests.agents.galera.members import (
     rows,
     sql,
 )
+from tests.agents.runner import PATH
 
 pytestmark = [*MARKS, pytest.mark.light]
 
@@ -95,6 +96,28 @@ def test_changed_cluster_name_is_reported_before_and_at_a_restart(nodes):
 
     assert "`shop;db` here, but the running members have `my_wsrep" in refused.reason
     must(nodes[1], "promote")
+
+
+def test_member_gets_a_new_copy_after_an_interrupted_transfer(nodes):
+    first, second = nodes
+    data, tool = home(second) / "data", home(second) / "wsrep_sst_partial"
+    tool.write_text(
+        f"#!/bin/sh\ncp -a {data}.old/mysql {data}.old/ibdata1 {data}\nexit 32\n"
+    )
+    tool.chmod(0o755)
+    joiner = replace(second, extra={**second.extra, "PATH": f"{home(second)}:{PATH}"})
+    must(second, "stop")
+    data.rename(f"{data}.old")
+    with monitored(first):
+        must(second, "start")
+        with options(second, "wsrep_sst_method=partial"):
+            assert joiner.run("promote", timeout=60).code == 1
+        assert (data / "ibdata1").exists()
+
+        must(second, "demote", "stop", "start", "promote")
+
+    assert rows(second) == rows(first)
+    shutil.rmtree(f"{data}.old")
 
 
 def test_validation_finds_a_foreign_server_and_a_loopback_address(nodes):

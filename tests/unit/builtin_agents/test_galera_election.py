@@ -20,6 +20,7 @@ from clusterd.builtin_agents.galera.election import (
     parse_recovery,
     parse_state,
 )
+from clusterd.ocf.faults import Failed
 
 OURS = "c92f52e7-f9e9-11f1-bf8b-2eef33ac17cd"
 THEIRS = "bda8ed4a-f9e9-11f1-a9b7-631e8f39996e"
@@ -211,5 +212,34 @@ def test_databases_without_a_position_are_empty_only_after_a_begun_join(tmp_path
     (tmp_path / "test/t.ibd").touch()
     assert data.describe(str) == STANDALONE
 
-    data.begin_join()
+    data.begin_join(EMPTY)
     assert data.describe(str) == EMPTY
+
+
+@pytest.mark.parametrize(
+    ("is_joining", "saved", "recovered", "expected"),
+    [
+        (True, "", "", EMPTY),
+        (True, "", f"{OURS}:9", EMPTY),
+        (True, "", f"{OURS}:5", f"{OURS}:5"),
+        (True, f"uuid: {OURS}\nseqno: -1", f"{OURS}:9", f"{OURS}:9"),
+        (True, f"uuid: {OURS}\nseqno: -1", "", None),
+        (False, "", f"{OURS}:9", f"{OURS}:9"),
+        (False, "", "", None),
+    ],
+)
+def test_only_what_a_transfer_has_partly_replaced_counts_as_no_data(
+    tmp_path, is_joining, saved, recovered, expected
+):
+    (tmp_path / "mysql").mkdir()
+    (tmp_path / "grastate.dat").write_text(saved)
+    data = DataDirectory(str(tmp_path))
+    if is_joining:
+        data.begin_join(f"{OURS}:5:last")
+    output = recovered and f"Recovered position: {recovered}"
+
+    if expected is None:
+        with pytest.raises(Failed, match="no position"):
+            data.describe(lambda: output)
+    else:
+        assert data.describe(lambda: output) == expected

@@ -93,7 +93,7 @@ class DataDirectory:
 
         `state` is what `describe` has returned for it.
         """
-        self._write(self._join_path, state)
+        self._write(self._join_path, f"{state}\n{self._innodb_files()}")
 
     def end_join(self) -> None:
         """Record that the data may get commits of its own from now on."""
@@ -111,16 +111,8 @@ class DataDirectory:
         if position is None and self.is_created:
             # Galera removes the UUID before it asks for a transfer, until that is over.
             is_interrupted = self.has_unfinished_join and not has_uuid(saved)
-            output = recover()
-            try:
-                position = parse_recovery(output)
-            except ValueError as error:
-                if is_interrupted:
-                    return EMPTY
-                why = first_error(output)
-                raise Failed(f"{error} from {self.path}: {why}") from None
-            if is_interrupted and position and self._is_from_donor(position):
-                return EMPTY
+            find = self._own_position if is_interrupted else self._position
+            position = find(recover)
         if position is not None:
             return str(position)
         is_partial_copy = self.has_unfinished_join
@@ -148,10 +140,38 @@ class DataDirectory:
         """
         remove_file(self._view_path)
 
-    def _is_from_donor(self, position: Position) -> bool:
-        """Tell whether a transfer has changed the position; it copies tables last."""
-        own = parse_position(read_from(self._join_path))
-        return own is None or (own.uuid, own.seqno) != (position.uuid, position.seqno)
+    def _position(self, recover: "Callable[[], str]") -> Position | None:
+        output = recover()
+        try:
+            return parse_recovery(output)
+        except ValueError as error:
+            raise Failed(f"{error} from {self.path}: {first_error(output)}") from None
+
+    def _own_position(self, recover: "Callable[[], str]") -> Position | None:
+        """Return the position, unless a transfer has begun to replace the data.
+
+        It copies the tables last, so a partial copy can have the donor's position.
+        """
+        state, _, files = read_from(self._join_path).partition("\n")
+        is_untouched = files == self._innodb_files()
+        try:
+            found, own = self._position(recover), parse_position(state)
+        except Failed:
+            if is_untouched:
+                raise
+            return None
+        finally:
+            if is_untouched:  # The recovery writes to the files.
+                self.begin_join(state)
+        is_same = found and own and (found.uuid, found.seqno) == (own.uuid, own.seqno)
+        # Without `files`, they are in another directory.
+        return found if is_same or (files and is_untouched) else None
+
+    def _innodb_files(self) -> str:
+        """Return a text that changes when InnoDB's shared files are written."""
+        paths = (f"{self.path}/{name}" for name in ("ibdata1", "ib_logfile0"))
+        found = map(os.stat, filter(os.path.exists, paths))
+        return " ".join(f"{each.st_size}:{each.st_mtime_ns}" for each in found)
 
     def _write(self, path: str, text: str) -> None:
         """Write a file as the directory's owner, so that a transfer can replace it."""

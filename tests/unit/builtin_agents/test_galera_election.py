@@ -236,6 +236,7 @@ def test_only_what_a_transfer_has_partly_replaced_counts_as_no_data(
     data = DataDirectory(str(tmp_path))
     if is_joining:
         data.begin_join(f"{OURS}:5:last")
+    (tmp_path / "ibdata1").write_text("written since")
     output = recovered and f"Recovered position: {recovered}"
 
     if expected is None:
@@ -243,3 +244,20 @@ def test_only_what_a_transfer_has_partly_replaced_counts_as_no_data(
             data.describe(lambda: output)
     else:
         assert data.describe(lambda: output) == expected
+
+
+def test_data_that_a_transfer_has_not_reached_outlasts_failed_recoveries(tmp_path):
+    (tmp_path / "mysql").mkdir()
+    (tmp_path / "ibdata1").touch()
+    data = DataDirectory(str(tmp_path))
+    data.begin_join(f"{OURS}:5")
+
+    def recover():
+        with (tmp_path / "ibdata1").open("a") as file:
+            file.write("page")
+        return "[ERROR] no tmpdir"
+
+    for _ in range(2):
+        with pytest.raises(Failed, match="no tmpdir"):
+            data.describe(recover)
+    assert data.describe(lambda: f"Recovered position: {OURS}:5") == f"{OURS}:5"

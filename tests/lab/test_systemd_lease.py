@@ -71,6 +71,11 @@ import dataclasses, json, sys
 from clusterd.host.systemd.units import UnitLease
 print(json.dumps(dataclasses.asdict(UnitLease(sys.argv[1]).facts()), default=str))
 """
+BLOCK_IDLE = """
+import sys
+from clusterd.host.systemd.unit_boot import block_idle_unit
+print(*(block_idle_unit(f"{name}.service") for name in sys.argv[1:]))
+"""
 CONNECT = "import socket, sys; socket.socket(socket.AF_UNIX).connect(sys.argv[1])"
 
 
@@ -270,6 +275,18 @@ def test_operator_is_led_from_the_assertion_to_a_manual_start(host):
 
     assert host.clusterctl(*give_back.split()[2:])[0] == 0
     assert host.run("systemctl", "show", "-P", "DropInPaths", "sliced")[1].strip() == ""
+
+
+def test_unit_without_a_record_is_blocked_on_a_standby_unless_it_runs(host):
+    host.add({"idle.service": DAEMON, "manual.service": DAEMON})
+    host.run("systemctl", "start", "manual")
+
+    blocked = host.run(sys.executable, "-c", BLOCK_IDLE, "idle", "manual", "absent")
+    host.run("systemctl", "daemon-reload")
+
+    assert blocked == (0, "True False False\n")
+    assert_blocked(host, "idle")
+    act(host, "idle", "start")
 
 
 def test_init_script_that_redirects_to_systemctl_is_its_unit(host):

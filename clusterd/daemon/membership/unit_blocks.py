@@ -53,6 +53,7 @@ async def keep_unit_blocks(
                     await asyncio.sleep(0)
             if needs_reload:
                 await asyncio.to_thread(_reload_systemd)
+                is_complete = False  # Save the new records for the boot.
             last_error, needs_reload = "", False
         except (OSError, subprocess.SubprocessError) as error:
             if str(error) != last_error:

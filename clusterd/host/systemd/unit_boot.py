@@ -118,14 +118,17 @@ def boot_blocks(units: Iterable[str]) -> dict[Path, str]:
 
 
 def block_idle_unit(unit: str) -> bool:
-    """Block a probed unit; return whether systemd must reload. Raises OSError.
+    """Block an installed unit; return whether systemd must reload. Raises OSError.
 
     No action on the unit may run meanwhile. One that is started is left to its probe.
     """
     lease = UnitLease(unit)
     facts = lease.facts()
+    if facts is None and find_unit(unit):  # A probe in maintenance leaves no record.
+        facts = UnitFacts(name=unit, units=(real_name(unit),))
     if facts is None or not started_units().isdisjoint(facts.units):
         return False
+    lease.record(facts)
     missing = [each for each in _drop_ins(lease, facts) if not has_drop_in(each[0])]
     for name, text in missing:
         write_drop_in(name, text, ())

@@ -12,6 +12,7 @@ from clusterd.api.last_home import confirmed_unready
 from clusterd.config.diagnostic import Code, Severity
 from clusterd.config.late_diagnostics import add_diagnostics
 from clusterd.config.loader import Loaded
+from clusterd.model.agent import VIP
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
@@ -171,7 +172,7 @@ async def warn_unready_nodes(
         survey.ask(context, nodes, state.configuration),
         validate_changes(context, changed, state.configuration, [*nodes, *absent]),
     )
-    if errors := dict.fromkeys(_invalid_changes(changed, results, survey.problems())):
+    if errors := dict.fromkeys(_invalid_changes(changed, results)):
         return add_diagnostics(
             loaded, text, file, Code.BAD_PARAMETER, errors, _INVALID_HINT
         )
@@ -189,25 +190,18 @@ async def warn_unready_nodes(
 
 
 def _invalid_changes(
-    state: Replicated,
-    results: Mapping[tuple[ResourceName, NodeName], ValidationResult],
-    problems: Mapping[_Problem, list[NodeName]],
+    state: Replicated, results: Mapping[tuple[ResourceName, NodeName], ValidationResult]
 ) -> Iterator[str]:
     """Yield the objections to parameters that would stop a service on every node.
 
-    An address outside a node's subnets is one, if the agent finds no interface for it.
+    If an address finds its interface on no node, its parameters are taken to be wrong.
     """
     finished = {key: each for key, each in results.items() if each.is_finished}
-    outside = {
-        (problem.resource, node)
-        for problem, nodes in problems.items()
-        if problem.hint == _SUBNET_HINT
-        for node in nodes
-    }
+    addresses = {e.name for e in state.configuration.primitives() if e.agent == VIP}
     valid = {
-        key[0]
-        for key, each in finished.items()
-        if not (each.is_invalid or (each.reason and key in outside))
+        name
+        for (name, _), each in finished.items()
+        if not (each.is_invalid or (each.reason and name in addresses))
     }
     for (name, _), result in finished.items():
         top = state.configuration.top_of(name)

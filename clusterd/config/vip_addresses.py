@@ -4,11 +4,9 @@ from ipaddress import ip_address
 
 from clusterd.config.diagnostic import Code
 from clusterd.config.report import Report
-from clusterd.model.agent import AgentName
+from clusterd.model.agent import VIP
 from clusterd.model.configuration import Configuration
 from clusterd.model.inheritance import possible_params
-
-VIP = AgentName("ocf", "clusterd", "VIP")
 
 
 def check_vip_addresses(configuration: Configuration, report: Report) -> None:

@@ -89,6 +89,7 @@ class AgentName:
 SCRIPT = AgentName("ocf", "clusterd", "Script")
 POSTGRESQL = AgentName("ocf", "clusterd", "PostgreSQL")
 REDIS = AgentName("ocf", "clusterd", "Redis")
+VIP = AgentName("ocf", "clusterd", "VIP")
 ALERT = AgentName("ocf", "clusterd", "Alert")
 LINUX_HA_BRIDGE = AgentName("fence", "", "fence_legacy")
 """Pacemaker's fence agent that runs the Linux-HA plugin named by `plugin`."""

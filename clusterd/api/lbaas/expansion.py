@@ -15,8 +15,8 @@ from clusterd.config.load_balancers.routes import name_reader, value_reader
 from clusterd.config.load_balancers.values import SECRET_PREFIX
 from clusterd.config.schema_load_balancers import DEFAULT_PEERS_PORTS
 from clusterd.config.values import InvalidValueError
-from clusterd.config.vip_addresses import VIP
 from clusterd.config.writer import write
+from clusterd.model.agent import VIP
 from clusterd.model.configuration import Configuration, Properties
 from clusterd.model.load_balancer import (
     ClientTls,

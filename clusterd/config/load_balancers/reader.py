@@ -33,8 +33,8 @@ from clusterd.config.schema_load_balancers import (
 )
 from clusterd.config.schema_resources import META
 from clusterd.config.symbols import SymbolTable
-from clusterd.config.vip_addresses import VIP
 from clusterd.config.yaml_tree import MappingNode, Node, SequenceNode
+from clusterd.model.agent import VIP
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Constraint
 from clusterd.model.load_balancer import (

@@ -266,24 +266,12 @@ def test_new_address_outside_the_subnets_is_a_warning(
     assert (first, second) == ([warning] * is_warned, [])
 
 
-@pytest.mark.parametrize(
-    ("outside", "reason", "is_refused"),
-    [
-        ("n1 n2 n3", "no route", True),
-        ("n1 n2", "no route", False),
-        ("n1 n2 n3", "", False),
-    ],
-)
-def test_running_address_is_not_changed_to_one_that_can_start_nowhere(
-    served, outside, reason, is_refused
-):
-    text = "resources: {old: {agent: clusterd:VIP, params: {ip: 192.0.2.9}}}"
+@pytest.mark.parametrize("outside", ["n1 n2 n3", "n1 n2"])
+def test_running_address_is_not_changed_to_one_that_can_start_nowhere(served, outside):
+    text = "resources: {old: {agent: clusterd:VIP, params: {ip: 192.0.2.9/24}}}"
     assert ask(served, "config-apply", text=text)["ok"]
-    record_validations(served, lambda node: reason * (node in outside))
-    served.backend.readiness = lambda node, query: Readiness(
-        problems=tuple("no" * (node in outside) for _ in query.programs)
-    )
+    record_validations(served, lambda node: "no interface matches" * (node in outside))
 
     response = ask(served, "config-apply", text=text.replace("192.0.2", "192.0.20"))
 
-    assert response["changed"] is not is_refused
+    assert response["changed"] is ("n3" not in outside)

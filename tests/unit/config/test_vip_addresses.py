@@ -4,8 +4,7 @@ import pytest
 
 from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.loader import load
-from clusterd.config.vip_addresses import VIP
-from clusterd.model.agent import AgentMetadata, Parameter
+from clusterd.model.agent import VIP, AgentMetadata, Parameter
 
 METADATA = AgentMetadata(
     name=VIP,

@@ -78,7 +78,7 @@ _NEW_PARAMETERS = {
     "Alert": ("ca_file", "recipient"),
     "ApiService": ("server_cert",),
     "Check": ("other_role",),
-    "PostgreSQL": ("edit_hba",),
+    "PostgreSQL": ("edit_hba", "warn_logical_slots"),
 }
 _FINALIZE_HINT = "upgrade all nodes, then run: clusterctl cluster upgrade finalize"
 _PATTERN_HINT = "avoid nested repeats such as `(a+)+`, large counts and backreferences"

@@ -355,7 +355,8 @@ def _failovers(
     subject: str, began_wall: float, state: Replicated
 ) -> tuple[list[str], list[str]]:
     """Return an incident's failovers in full, and briefly those to another node."""
-    finder, texts, moves = FailoverFinder(), [], {}
+    finder, texts = FailoverFinder(), []
+    moves: dict[str, str] = {}
     for entry in state.history:
         found = finder.read(described_entry(entry, state))
         if found is None or found["at_wall"] < began_wall - GATHER:

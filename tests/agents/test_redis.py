@@ -1,6 +1,8 @@
 """The agent `Redis` with real servers on loopback; the tests act as the cluster."""
 
+import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -362,24 +364,49 @@ def test_promotion_waits_for_a_replica_that_it_cannot_compare(site):
     site.must("promote", "n2")
 
 
-@pytest.mark.long
-def test_promotion_waits_for_a_server_that_loads_its_data(site):
-    site.cli("n1", "eval", "for i = 1, 5000 do redis.call('set', i, i) end", "0")
+@contextlib.contextmanager
+def loading_primary(site, *restarted):
+    """Crash n1, and restart other servers; n1 loads its data during the block."""
+    script = "for i = 1, 5000 do redis.call('set', i, string.rep('x', 200)) end"
+    busy = "aof_rewrite_(in_progress|scheduled):1"
+    site.cli("n1", "config", "set", "rdbcompression", "no")
+    site.cli("n1", "eval", script, "0")
     site.write("n1", "second")
-    site.crash("n1")
+    site.cli("n1", "bgrewriteaof")  # Redis responds while it loads a snapshot.
+    site.wait("the snapshot", lambda: not re.search(busy, site.cli("n1", "info")))
+    site.crash("n1", *restarted)
+    site.must("start", *restarted)
     log = site.directory / "n1-data.log"
     logged = len(log.read_text())
-    site.configure("key-load-delay 100000\n")
+    site.configure("key-load-delay 20000\nloading-process-events-interval-bytes 1024\n")
     with ThreadPoolExecutor() as pool:
         pool.submit(site.run, "n1", "start")
         try:
             site.wait(
                 "the loading", lambda: "Reading RDB base" in log.read_text()[logged:]
             )
-            refused = site.run("n2", "promote", timeout=20)
+            yield
+            assert "loading:1" in site.cli("n1", "info")
         finally:
             site.crash("n1")
 
+
+def test_connected_replica_is_promoted_while_the_primary_loads_its_data(site):
+    with loading_primary(site):
+        site.must("promote", "n2")
+
+    assert site.holders("second") == {"n2", "n3"}
+
+
+@pytest.mark.long
+def test_restarted_replica_waits_for_a_server_that_loads_its_data(site):
+    with loading_primary(site, "n2", "n3"):
+        reason = site.reason("n2", 190)
+        offered = site.cluster.to_promote()
+        refused = site.run("n2", "promote", timeout=20)
+
+    assert "waiting until n1 has loaded its data" in reason
+    assert offered == set()
     assert refused.reason.startswith("n1 may have newer data, but cannot be compared")
     site.must("promote", "n2")
 

@@ -20,6 +20,7 @@ from clusterd.builtin_agents.redis.replica import (
     is_leftover,
     query_candidates,
     report_outdated,
+    was_connected,
 )
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.journal import log_warning
@@ -28,6 +29,8 @@ from clusterd.ocf.replication import Record, read_record, store_record
 LAG_SECONDS = 20.0
 """A replica that lacks writes of this age is promoted only with an override."""
 _CATCH_UP_SECONDS = 5.0
+_LOAD_SECONDS = 5.0
+"""How long a replica that was connected waits for a server that loads its data."""
 _POLL_SECONDS = 0.02
 
 
@@ -99,6 +102,7 @@ def _compare(
 ) -> tuple[Record, Server, dict[str, Server]]:
     """Return the record, this server and its peers; fail if a peer may be newer."""
     deadline = time.monotonic() + instance.call.remaining() / 2
+    loaded_by = time.monotonic() + _LOAD_SECONDS
     logged: set[str] = set()
     while True:
         record, own = read_record(), client.server()
@@ -106,6 +110,10 @@ def _compare(
         peers, unknown = query_candidates(instance, record)
         if instance.node in record.forced:
             return record, own, peers
+        if time.monotonic() > loaded_by and was_connected(instance, own, record):
+            for node in unknown.keys() & peers.keys():
+                log_warning(f"promoting this server while {node} is loading its data")
+                del unknown[node], peers[node]
         if not unknown:
             break
         node, why = min(unknown.items())

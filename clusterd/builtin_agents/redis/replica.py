@@ -107,6 +107,27 @@ def query_candidates(
     return peers, {k: v for k, v in _unknown(peers, errors).items() if k in recorded}
 
 
+def was_connected(instance: Instance, own: Server, record: Record) -> bool:
+    """Tell whether a server has received the primary's writes until that ended.
+
+    It is then as good a successor as after the loss of the primary's node. One that has
+    restarted since is not, although its snapshot restores the replication ID.
+    """
+    term = Term.parse(record.data)
+    has_followed = instance.recall("followed") == term.number
+    return has_followed and instance.node in record.connected and own.is_in_stream(term)
+
+
+def _awaited_load(instance: Instance, own: Server, record: Record) -> str:
+    """Name the servers whose loading a promotion of this one would have to await."""
+    if own.is_linked or was_connected(instance, own, record):
+        return ""
+    peers, unknown = query_candidates(instance, record)
+    if any(each.is_primary for each in peers.values()):
+        return ""
+    return ", ".join(sorted(unknown.keys() & peers.keys()))
+
+
 def _unknown(servers: dict[str, Server], errors: dict[str, Failed]) -> dict[str, str]:
     """Return the servers whose data is unknown, with the reason."""
     loading = {k: "it is loading its data" for k, v in servers.items() if v.is_loading}
@@ -150,6 +171,9 @@ def update_score(
         peers, _ = instance.servers({record.primary} - {instance.node})
         has_primary = any(each.is_primary for each in peers.values())
         is_eligible = not has_primary and report_outdated(instance, record)
+    elif loading := _awaited_load(instance, own, record):
+        # A promotion that waits too long fails, and this server would load again too.
+        why, is_eligible = f"waiting until {loading} has loaded its data", False
     else:
         is_eligible = (
             own.has_cluster_data(Term.parse(record.data))
@@ -212,6 +236,7 @@ def follow(instance: Instance, client: Client, own: Server, record: Record) -> s
                 _keep_data(instance, client, own, node)
             client.call("REPLICAOF", *instance.endpoint(node))
         elif own.is_linked:
+            instance.remember("followed", term.number)
             instance.remember("kept", None)  # It may lose its position again.
             return ""
         if is_copying:

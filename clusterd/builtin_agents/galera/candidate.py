@@ -19,6 +19,7 @@ from clusterd.builtin_agents.galera.election import (
     BOOTSTRAPPING,
     EMPTY,
     KEEP_ONE,
+    PARTIAL,
     SERVING,
     STANDALONE,
     ElectionResult,
@@ -78,10 +79,14 @@ class Report:
     @property
     def is_serving(self) -> bool:
         """Whether its server runs; the attribute alone may be stale."""
-        port = self.member.port or next(iter(self.ports), PORT)
         return self.state == SERVING and is_answered(
-            self.member.address, port, _CONNECT_TIMEOUT
+            self.member.address, self.port, _CONNECT_TIMEOUT
         )
+
+    @property
+    def port(self) -> int:
+        """Its replication port."""
+        return self.member.port or next(iter(self.ports), PORT)
 
 
 class Candidate:
@@ -217,15 +222,16 @@ class Candidate:
     def describe_blocked_joiner(self) -> str:
         """Name a member whose port for a full transfer is blocked from here, if any."""
         for name, each in self._read().items():
-            is_joiner = each.state == EMPTY or each.position is not None
+            is_joiner = each.state in (EMPTY, PARTIAL) or each.position is not None
             if is_joiner and (ports := unreachable_ports(each.member, each.ports[2:])):
                 return f"a firewall blocks TCP port {format_ports(ports)} of {name}"
         return ""
 
-    def update_scores(self, obstacle: str = "") -> str:
+    def update_scores(self, obstacle: str = "", *, is_new: bool = False) -> str:
         """Score the node that may be promoted; return why this one must wait.
 
-        `obstacle` is a local reason not to join a running cluster.
+        `obstacle` is a local reason not to join a running cluster. `is_new`: the
+        instance has just started, so the others may be about to report.
         """
         reports = self._read()
         if self._is_served(reports):
@@ -241,7 +247,9 @@ class Candidate:
         if result.node == self.local_member.name:
             return ""
         clear_promotion_score()
-        return _describe_election(result)
+        if not result.node and (serving := self._serving(reports)):
+            return _describe_unreachable(serving)
+        return IN_PROGRESS * bool(is_new or result.node) + _describe_election(result)
 
     def claim_bootstrap(self) -> str:
         """Make sure that only this node bootstraps the cluster. Raises Failed.
@@ -254,7 +262,7 @@ class Candidate:
         if result.node != local:
             raise Failed(
                 "this node was not elected to bootstrap Galera;"
-                f" {_describe_election(result).removeprefix(IN_PROGRESS)}"
+                f" {_describe_election(result)}"
             )
         self.publish(BOOTSTRAPPING)
         # Attribute updates are totally ordered, so the second of two claimants sees the
@@ -400,7 +408,17 @@ def _seqno(report: Report) -> int:
     return report.position.seqno if report.position else -1
 
 
+def _describe_unreachable(serving: "Sequence[Report]") -> str:
+    """Explain a wait for members that may well serve; no bootstrap must be advised."""
+    places = ", ".join(f"{e.member.name} on TCP port {e.port}" for e in serving)
+    return (
+        f"it cannot reach the members that report a running server: {places}; unless"
+        " they have just failed, open that port in the firewalls, and check the"
+        " addresses in parameter `members`"
+    )
+
+
 def _describe_election(result: ElectionResult) -> str:
     if not result.node:
         return result.why
-    return f"{IN_PROGRESS}{result.node} will bootstrap: {result.why}"
+    return f"{result.node} will bootstrap: {result.why}"

@@ -6,6 +6,7 @@ import os
 
 from clusterd.builtin_agents.galera.election import (
     EMPTY,
+    PARTIAL,
     STANDALONE,
     Position,
     first_error,
@@ -100,11 +101,11 @@ class DataDirectory:
         remove_file(self._join_path)
 
     def describe(self, recover: "Callable[[], str]") -> str:
-        """Return the state to publish: a position, EMPTY or STANDALONE.
+        """Return the state to publish: a position, EMPTY, PARTIAL or STANDALONE.
 
         `recover` runs `mariadbd --wsrep-recover` and returns its output; it is called
-        unless the server shut down cleanly. What an interrupted transfer has left is
-        EMPTY. Raises Failed if the position of other data cannot be recovered.
+        unless the server shut down cleanly. Raises Failed if the position cannot be
+        recovered, unless a transfer has begun to replace the data.
         """
         saved = read_from(self._state_path)
         position = parse_state(saved)
@@ -115,8 +116,9 @@ class DataDirectory:
             position = find(recover)
         if position is not None:
             return str(position)
-        is_partial_copy = self.has_unfinished_join
-        return STANDALONE if self._has_databases() and not is_partial_copy else EMPTY
+        if not self._has_databases():
+            return EMPTY
+        return PARTIAL if self.has_unfinished_join else STANDALONE
 
     def allow_bootstrap(self) -> None:
         """Set `safe_to_bootstrap` after this node has won the election."""

@@ -17,6 +17,8 @@ NON_PRIMARY = "stranded"
 """The member's server is running, but outside a primary component."""
 EMPTY = "empty"
 """The member has no data at all."""
+PARTIAL = "partial"
+"""The member has databases, and its last state transfer was interrupted."""
 STANDALONE = "alone"
 """The member has databases that never were part of a Galera cluster."""
 
@@ -199,6 +201,7 @@ def choose_bootstrap_node(
     return (
         _check_histories(positions, standalone)
         or _choose_last_to_leave(members, positions)
+        or _keep_partial_copies(reported, has_data=bool(positions or standalone))
         or _wait_for_missing(members, reported, positions, standalone)
         or _choose_newest(members, positions, standalone)
     )
@@ -237,6 +240,21 @@ def _choose_last_to_leave(
     if len(last) != 1 or len(positions) * 2 <= len(members):
         return None
     return ElectionResult(last[0], f"it shut down last, at seqno {newest}")
+
+
+def _keep_partial_copies(
+    reported: "Mapping[str, str]", *, has_data: bool
+) -> ElectionResult | None:
+    """Choose no empty node, whose transfer would delete the only databases left."""
+    names = ", ".join(name for name, state in reported.items() if state == PARTIAL)
+    if has_data or not names:
+        return None
+    return ElectionResult(
+        "",
+        f"waiting for a member with complete data; the last state transfer to {names}"
+        " was interrupted. If you have restored a backup there since, delete"
+        " `clusterd-sst_in_progress` in its data directory and restart the resource",
+    )
 
 
 def _wait_for_missing(

@@ -35,7 +35,8 @@ def test_cluster_bootstraps_joins_and_survives_a_full_outage(nodes, board):
     assert first.run("monitor").code == 7
     must(first, "start")
     waiting = first.run("monitor", interval=10)
-    assert (waiting.code, "waiting for n2" in waiting.reason) == (190, True)
+    assert waiting.code == 190
+    assert waiting.reason.startswith("in progress: waiting for n2")
     must(second, "start")
     assert board.to_promote() == {"n1"}
     assert second.run("promote").code == 1

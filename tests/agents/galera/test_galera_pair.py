@@ -120,6 +120,17 @@ def test_member_gets_a_new_copy_after_an_interrupted_transfer(nodes):
     shutil.rmtree(f"{data}.old")
 
 
+def test_member_that_cannot_reach_a_running_one_advises_no_bootstrap(nodes):
+    must(nodes[1], "demote")
+
+    with firewall(nodes[0], "5567 drop"):
+        code, reason = monitor(nodes[1])
+
+    assert (code, "n1 on TCP port 5567" in reason) == (190, True), reason
+    assert "bootstrap" not in reason
+    must(nodes[1], "promote")
+
+
 def test_validation_finds_a_foreign_server_and_a_loopback_address(nodes):
     other = replace(nodes[0], instance="other")
     assert "that the cluster did not start" in validate(other)[1]

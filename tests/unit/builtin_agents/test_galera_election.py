@@ -9,6 +9,7 @@ from clusterd.builtin_agents.galera.election import (
     BOOTSTRAPPING,
     EMPTY,
     NON_PRIMARY,
+    PARTIAL,
     SERVING,
     STANDALONE,
     choose_bootstrap_node,
@@ -202,7 +203,7 @@ def test_saved_view_is_removed_before_a_start(tmp_path: Path) -> None:
     assert [each.name for each in tmp_path.iterdir()] == ["grastate.dat"]
 
 
-def test_databases_without_a_position_are_empty_only_after_a_begun_join(tmp_path):
+def test_databases_without_a_position_are_a_partial_copy_after_a_begun_join(tmp_path):
     (tmp_path / "grastate.dat").write_text(state(NONE, "-1", "0"))
     (tmp_path / "test").mkdir()
     (tmp_path / "test/db.opt").touch()
@@ -213,7 +214,7 @@ def test_databases_without_a_position_are_empty_only_after_a_begun_join(tmp_path
     assert data.describe(str) == STANDALONE
 
     data.begin_join(EMPTY)
-    assert data.describe(str) == EMPTY
+    assert data.describe(str) == PARTIAL
 
 
 @pytest.mark.parametrize(
@@ -261,3 +262,10 @@ def test_data_that_a_transfer_has_not_reached_outlasts_failed_recoveries(tmp_pat
         with pytest.raises(Failed, match="no tmpdir"):
             data.describe(recover)
     assert data.describe(lambda: f"Recovered position: {OURS}:5") == f"{OURS}:5"
+
+
+@pytest.mark.parametrize(("other", "chosen"), [(EMPTY, ""), (f"{OURS}:5", "n2")])
+def test_partial_copy_is_replaced_only_by_complete_data(other, chosen):
+    reports = {"n1": EMPTY, "n2": other, "n3": PARTIAL}
+
+    assert choose_bootstrap_node(MEMBERS, reports).node == chosen

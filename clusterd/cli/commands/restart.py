@@ -176,8 +176,8 @@ def _restart_on_node(
             " are running"
         )
     # Otherwise the primary might be stopped when no replica can follow it.
-    has_primary = any(each["role"] == "promoted" for each in before["members"])
-    seconds = WATCH_SECONDS if was_impaired else FIRST_MONITOR_SECONDS * has_primary
+    primaries = len(_promoted_nodes(before))
+    seconds = WATCH_SECONDS if was_impaired else FIRST_MONITOR_SECONDS * bool(primaries)
     until = time.monotonic() + seconds
     while restarted:
         obstacles = _failover_obstacles(session, name)
@@ -187,7 +187,31 @@ def _restart_on_node(
         if time.monotonic() >= until:
             break
         time.sleep(0.5)
+    if restarted and primaries > 1:
+        return _await_promotion(session, name, restarted[-1], primaries)
     return ""
+
+
+def _await_promotion(session: Session, name: str, node: str, primaries: int) -> str:
+    """Return why a clone with several promoted instances cannot spare the next one."""
+    until = time.monotonic() + WATCH_SECONDS
+    while True:
+        status = session.status()
+        found = find_top_level(status, name)
+        promoted = _promoted_nodes(found) if found else set()
+        causes = [
+            each["cause"]
+            for each in status["problems"]
+            if each.get("kind") == "resource-degraded"
+            and node in each.get("hosts", ())
+            and find_top_level(status, each["what"]) is found
+        ]
+        if node in promoted or (len(promoted) >= primaries and not causes):
+            return ""
+        if time.monotonic() >= until:
+            text = f"{name} was not promoted after its restart on {node}"
+            return ": ".join((text, *causes))
+        time.sleep(0.5)
 
 
 def _failover_obstacles(session: Session, name: str) -> dict[str, str]:
@@ -213,11 +237,14 @@ def _running_resource(session: Session, name: str) -> ResourceDocument:
 
 def _restart_order(document: ResourceDocument) -> Iterator[str]:
     """Yield the resource's nodes, those with a promoted instance last."""
-    promoted = {
+    promoted, nodes = _promoted_nodes(document), dict.fromkeys(document["nodes"])
+    yield from sorted(nodes, key=lambda node: node in promoted)
+
+
+def _promoted_nodes(document: ResourceDocument) -> set[str]:
+    return {
         node
         for each in document["members"]
         if each["role"] == "promoted"
         for node in each["nodes"]
     }
-    nodes = dict.fromkeys(document["nodes"])
-    yield from sorted(nodes, key=lambda node: node in promoted)

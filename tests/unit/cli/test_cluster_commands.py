@@ -6,6 +6,7 @@ from pathlib import Path
 from clusterd.model.result import ExitCode
 from clusterd.state.command import Record
 from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
 
 
@@ -45,6 +46,32 @@ def test_rolling_restart_stops_at_an_instance_that_cannot_fail_over(
     assert (done.code, last.code) == (1, 0)
     assert "cannot fail over after its restart on n1: n1: denied" in done.stderr
     assert "Not restarted: n2, n3" in done.stderr
+
+
+def test_rolling_restart_stops_while_one_of_several_primaries_is_missing(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr("clusterd.cli.commands.restart.WATCH_SECONDS", 1.0)
+    text = (
+        "resources:\n"
+        "  sql: {agent: clusterd:Dummy, operations: {monitor: {interval: 9s}}}\n"
+        "clones: {db: {resource: sql, promotable: true, promoted-max: 3}}"
+    )
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
+    run = backend._result
+
+    def result(operation):
+        if operation.interval and operation.node == "n3":
+            return replace(run(operation), code=ExitCode.DEGRADED, reason="no route")
+        return run(operation)
+
+    backend._result = result
+    backend.rate("sql", n1=1, n2=1)
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
+        (done,) = console(server.path, tmp_path, "resource restart db --rolling")
+
+    assert "db was not promoted after its restart on n3: no route" in done.stderr
+    assert "Not restarted: n1, n2" in done.stderr
 
 
 def test_rolling_restart_stops_for_an_instance_that_reports_late(

@@ -132,6 +132,35 @@ def test_logical_slot_is_reported_before_and_after_a_switchover(bindir):
         assert site.rehearse("n1") == ""
 
 
+def test_servers_replicate_without_the_cluster_and_return_to_it(bindir):
+    """Follow the how-to, after two nodes have been drained in turn."""
+    with postgresql_site(bindir, "n1 n2", password="plain") as site:  # noqa: S106
+        site.bootstrap()
+        site.write()
+        site.must("n1", "demote", "stop")
+        site.must("n2", "promote", "demote", "stop")
+        source = f"host=127.0.0.1 port={site.ports['n2']} user=clusterd password=plain"
+        settings = {
+            "n2": "synchronous_standby_names = '*'",
+            "n1": f"primary_conninfo = '{source}'",
+        }
+
+        (site.data("n1") / "standby.signal").touch()
+        for node, line in settings.items():
+            with (site.data(node) / "postgresql.auto.conf").open("a") as file:
+                file.write(f"{line}\n")
+            options = ("-o", f"-p {site.ports[node]}", "-l", site.data(node) / "log")
+            site.program("pg_ctl", "start", "-D", site.data(node), *options)
+        site.write()
+        for node in settings:
+            site.program("pg_ctl", "stop", "-D", site.data(node))
+
+        for node in settings:
+            site.must(node, "start")
+        site.must("n2", "promote")
+        site.assert_complete()
+
+
 @pytest.mark.parametrize(
     "updated",
     [

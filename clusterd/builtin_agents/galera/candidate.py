@@ -247,9 +247,8 @@ class Candidate:
         if result.node == self.local_member.name:
             return ""
         clear_promotion_score()
-        if not result.node and (serving := self._serving(reports)):
-            return _describe_unreachable(serving)
-        return IN_PROGRESS * bool(is_new or result.node) + _describe_election(result)
+        why = _describe_election(result, self._serving(reports))
+        return IN_PROGRESS + why if is_new or result.node else why
 
     def claim_bootstrap(self) -> str:
         """Make sure that only this node bootstraps the cluster. Raises Failed.
@@ -262,7 +261,7 @@ class Candidate:
         if result.node != local:
             raise Failed(
                 "this node was not elected to bootstrap Galera;"
-                f" {_describe_election(result)}"
+                f" {_describe_election(result, self._serving(reports))}"
             )
         self.publish(BOOTSTRAPPING)
         # Attribute updates are totally ordered, so the second of two claimants sees the
@@ -408,17 +407,16 @@ def _seqno(report: Report) -> int:
     return report.position.seqno if report.position else -1
 
 
-def _describe_unreachable(serving: "Sequence[Report]") -> str:
-    """Explain a wait for members that may well serve; no bootstrap must be advised."""
+def _describe_election(result: ElectionResult, serving: "Sequence[Report]") -> str:
+    """Explain a wait; `serving` are the members that say so, but do not respond."""
+    if result.node:
+        return f"{result.node} will bootstrap: {result.why}"
+    if not serving:
+        return result.why
+    # Not `why`, which advises a bootstrap without them.
     places = ", ".join(f"{e.member.name} on TCP port {e.port}" for e in serving)
     return (
         f"it cannot reach the members that report a running server: {places}; unless"
         " they have just failed, open that port in the firewalls, and check the"
         " addresses in parameter `members`"
     )
-
-
-def _describe_election(result: ElectionResult) -> str:
-    if not result.node:
-        return result.why
-    return f"{result.node} will bootstrap: {result.why}"

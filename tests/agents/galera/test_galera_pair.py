@@ -125,9 +125,11 @@ def test_member_that_cannot_reach_a_running_one_advises_no_bootstrap(nodes):
 
     with firewall(nodes[0], "5567 drop"):
         code, reason = monitor(nodes[1])
+        refused = nodes[1].run("promote")
 
     assert (code, "n1 on TCP port 5567" in reason) == (190, True), reason
-    assert "bootstrap" not in reason
+    assert "remove" not in reason + refused.reason
+    assert "n1 on TCP port 5567" in refused.reason
     must(nodes[1], "promote")
 
 

@@ -35,6 +35,7 @@ from clusterd.state.local.readiness import (
     mount_points,
 )
 from clusterd.state.name_lists import abbreviate, with_node
+from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_state import why_stopped
 from clusterd.state.unready import active_nodes, unready_standbys
@@ -194,10 +195,15 @@ def _invalid_changes(
 ) -> Iterator[str]:
     """Yield the objections to parameters that would stop a service on every node.
 
-    If an address finds its interface on no node, its parameters are taken to be wrong.
+    If an address finds its interface on no node, its parameters are taken to be wrong,
+    except in maintenance, during which the hosts' network may be changed next.
     """
     finished = {key: each for key, each in results.items() if each.is_finished}
-    addresses = {e.name for e in state.configuration.primitives() if e.agent == VIP}
+    addresses = {
+        each.name
+        for each in state.configuration.primitives()
+        if each.agent == VIP and not is_in_maintenance(state, each.name)
+    }
     valid = {
         name
         for (name, _), each in finished.items()

@@ -275,3 +275,17 @@ def test_running_address_is_not_changed_to_one_that_can_start_nowhere(served, ou
     response = ask(served, "config-apply", text=text.replace("192.0.2", "192.0.20"))
 
     assert response["changed"] is ("n3" not in outside)
+
+
+def test_address_in_maintenance_may_be_changed_before_the_network(served):
+    text = "resources: {old: {agent: clusterd:VIP, params: {ip: 192.0.2.9/24}}}"
+    assert ask(served, "config-apply", text=text)["ok"]
+    assert ask(served, "maintenance", on=True, resource="old")["changed"]
+    record_validations(served, lambda _: "no interface matches")
+
+    response = ask(served, "config-apply", text=text.replace("192.0.2", "192.0.20"))
+
+    assert response["changed"]
+    assert messages(response) == [
+        "resource `old` cannot start on n1, n2, n3: no interface matches"
+    ]

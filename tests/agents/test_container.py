@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -110,15 +111,20 @@ def test_foreign_container_with_the_same_name_is_never_touched(
     assert (stopped.code, is_left) == (0, True)
 
 
-def test_address_follows_the_container(container: Resource) -> None:
+def test_address_follows_the_container(container: Resource, tmp_path: Path) -> None:
     address = "192.0.2.10"
+    (tmp_path / "python3").symlink_to("/bin/false")  # As if it lacked clusterd.
     with two_machines() as (here, there):
         serving = container.having(
             ip=address,
             command=f"httpd -f -p {address}:80 -h /bin",
             check_url=f"http://{address}/busybox",
         )
-        web = replace(serving, inside=here.inside)
+        web = replace(
+            serving,
+            inside=(*here.inside, sys.executable),
+            extra={"PATH": f"{tmp_path}:{PATH}"},
+        )
         codes = [web.run(action, timeout=60).code for action in ("monitor", "start")]
         there.run("busybox", "wget", "-q", "-O", "/dev/null", f"{address}/busybox")
         codes.append(web.run("monitor", interval=10).code)

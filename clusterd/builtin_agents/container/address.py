@@ -3,6 +3,7 @@
 The address is therefore leased, announced and released like any other VIP.
 """
 
+from clusterd.host.interpreter import PYTHON
 from clusterd.ocf.call import META, RESKEY, Call
 from clusterd.ocf.faults import BadArguments, Failed, NotConfigured
 
@@ -69,9 +70,9 @@ class ContainerAddress:
         from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
 
         seconds = self._call.remaining(reserve=1.0)
-        result = run_command(
-            [self._agent, action], seconds, environment=self._environment(seconds)
-        )
+        # The `python3` in PATH need not be the one for which clusterd is installed.
+        command = [*PYTHON, self._agent, action]
+        result = run_command(command, seconds, environment=self._environment(seconds))
         if not result.status:
             return
         known = {each.code: each for each in (BadArguments, NotConfigured)}

@@ -9,7 +9,13 @@ name=$1 root=$2 disk=$3 devices=$4
 shift 4
 
 mount --make-rprivate /
-mkdir -p "$disk/upper" "$disk/work" "$disk/root"
+if [ ! -e "$disk/upper" ]; then
+    # A whiteout hides this machine's containers. Deleting them in the overlay fails
+    # while another test writes there.
+    install -d "$disk/upper/var/lib"
+    mknod "$disk/upper/var/lib/containers" c 0 0
+fi
+mkdir -p "$disk/work" "$disk/root"
 mount -t overlay overlay "$disk/root" \
     -o "lowerdir=$root,upperdir=$disk/upper,workdir=$disk/work,index=off"
 cd "$disk/root"
@@ -54,7 +60,7 @@ hostname "$name"
 
 if [ ! -e /etc/lab-installed ]; then
     rm -rf /etc/systemd/system/*.wants /etc/rc?.d/* /var/lib/clusterd /etc/clusterd \
-        /var/lib/containers /var/log/journal
+        /var/log/journal
     rm -f /var/lib/man-db/auto-update # Indexing the manuals takes longer than dpkg.
     mkdir /var/log/journal
     : >/etc/fstab

@@ -31,6 +31,8 @@ def get(address, port, ca=None):
     connection = http.client.HTTPConnection(address, port, timeout=REQUEST_TIMEOUT)
     if ca:
         context = ssl.create_default_context(cadata=ca)
+        # As curl and browsers do, accept a certificate without key identifiers.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         connection = http.client.HTTPSConnection(
             address, port, timeout=REQUEST_TIMEOUT, context=context
         )

@@ -10,7 +10,7 @@ import json
 import subprocess
 import threading
 import time
-from concurrent.futures import Future
+from concurrent.futures import Future, wait
 from dataclasses import asdict, dataclass, field
 from functools import partial
 
@@ -316,10 +316,10 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
     futures = {each.id: Future() for each in cases}
     power_cuts = PowerCuts(site)
 
-    def run_in_turn(selected, first=None):
+    def run_in_turn(selected, setup=None):
         try:
-            if first is not None:
-                _finish_setup(site, first)
+            if setup is not None:
+                setup.result()
             for case in selected:
                 trial = Trial(site, case, steady_after)
                 try:
@@ -338,11 +338,13 @@ def start_campaign(site, cases, file, steady_after=STEADY_AFTER):
                     futures[case.id].set_exception(error)
 
     def run_all():
+        setups = [site.threads.submit(_finish_setup, site, e) for e in site.services]
+        wait(setups)  # They need a stable cluster, which any case would disturb.
         threads = [
             site.threads.submit(
-                run_in_turn, [e for e in cases if e.item.services == (each,)], each
+                run_in_turn, [e for e in cases if e.item.services == (each,)], setup
             )
-            for each in site.services
+            for each, setup in zip(site.services, setups, strict=True)
         ]
         for thread in threads:
             thread.result()

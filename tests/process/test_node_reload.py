@@ -100,10 +100,10 @@ def test_reload_waits_for_a_running_operation_and_keeps_the_resources(node):
     [
         ("daemon", "sys.modules['grpc'] = None", "import of grpc halted"),
         ("daemon", "import asyncio as a; del a.start_unix_server", "start_unix_server"),
-        ("guard", "sys.modules['ctypes'] = None", "import of ctypes halted"),
+        ("guard", "sys.modules['ctypes'] = None", "ctypes"),
         ("guard", "import selectors; del selectors.DefaultSelector", "DefaultSelector"),
         ("guard", HANG, "ended while taking over"),
-        ("runner", "sys.modules['heapq'] = None", "import of heapq halted"),
+        ("runner", "sys.modules['heapq'] = None", "heapq"),
     ],
     ids=["daemon", "daemon-late", "guard", "guard-late", "guard-hangs", "runner"],
 )

@@ -155,6 +155,9 @@ def test_container_lost_by_the_engine_is_found_by_its_processes(
         codes = [lost.run(action, timeout=60).code for action in ("start", "monitor")]
         is_old_there = Path(f"/proc/{old}").exists()
         codes.append(lost.run("stop", timeout=60).code)
+        # Conmon runs `podman container cleanup`, which mounts the store again.
+        search = ["pgrep", "--full", folder]
+        wait_until("the end of Podman's cleanup", lambda: subprocess.call(search) == 1)
 
     assert (codes, is_old_there) == ([0, 0, 0], False)
 

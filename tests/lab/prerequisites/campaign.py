@@ -99,7 +99,7 @@ class PowerCuts:
                 if all(each.is_served(since) for each in affected):
                     break
             for trial in affected:
-                trial.judge_power_cut(host, since)
+                trial.judge_power_cut(host, since, holders.keys() - {host})
             host.power_on()
             host.await_boot()
             other = next(each for each in site.rack.hosts if each is not host)
@@ -119,6 +119,8 @@ class Trial:
         self._promised = self._services
         """The services without a problem, which must therefore survive a power cut."""
         self._lost_node, self._cut_at = None, 0.0
+        self._other_cuts = set()
+        """The nodes that lose power for other cases, which judge those incidents."""
         self.result = Result(case.id)
 
     def run(self, power_cuts):
@@ -178,8 +180,9 @@ class Trial:
             self._reported_since = now
             result.reported_after = result.reported_after or round(now - self._began)
 
-    def judge_power_cut(self, host, since):
+    def judge_power_cut(self, host, since, others):
         self._lost_node, self._cut_at = host.name, since
+        self._other_cuts = {f"node {each.name}" for each in others}
         self._repaired = time.monotonic()
         self.result.outcome = "failed over"
         if not all(self._site.is_served(each, since) for each in self._promised):
@@ -284,8 +287,11 @@ class Trial:
             for _, _, incident in alerts
             if incident["phase"] != "resolved"
             for problem in incident["problems"]
-            if any(names(problem, each) for each in self._services)
-            or problem["what"] == f"node {self._lost_node}"
+            if problem["what"] == f"node {self._lost_node}"
+            or (
+                any(names(problem, each) for each in self._services)
+                and self._other_cuts.isdisjoint(e["what"] for e in incident["problems"])
+            )
         }
         return [each for each in alerts if each[2]["id"] in own]
 

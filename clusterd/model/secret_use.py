@@ -3,11 +3,13 @@
 from collections.abc import Mapping
 
 from clusterd.model.configuration import Configuration
+from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.inheritance import plain_params
 from clusterd.model.names import NodeName
 from clusterd.model.secrets import secret_references
 
 
+@IdentityCache
 def secret_users(configuration: Configuration) -> dict[str, list[str]]:
     """Return the resources and load balancers that refer to each secret."""
     found: dict[str, list[str]] = {}

@@ -4,6 +4,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.identity_cache import IdentityCache
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import is_fence_device
+from clusterd.model.secret_use import secret_users
 from clusterd.state.documents import ProblemDocument
 from clusterd.state.replicated import Replicated
 from clusterd.views.incident_rules import REMOTES, failures_end
@@ -25,6 +26,10 @@ def subject_of(problem: ProblemDocument, state: Replicated) -> str:
         return REMOTES
     if problem.get("kind") in _LINK_KINDS:
         return _LINKS
+    if what.startswith("secret "):
+        users = secret_users(state.configuration).get(what.removeprefix("secret "), ())
+        services = {service_of(each, state) for each in users}
+        return services.pop() if len(services) == 1 else what
     return service_of(what, state)
 
 

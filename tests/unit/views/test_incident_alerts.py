@@ -186,6 +186,23 @@ def test_expired_certificate_and_its_outage_are_one_incident(site, is_warned):
     assert len(site.messages) <= 3
 
 
+@pytest.mark.parametrize(("users", "incidents"), [("vip web", 1), ("web job", 2)])
+def test_secret_belongs_to_the_incident_of_its_only_service(users, incidents):
+    text = SITE
+    for name in users.split():
+        agent = f"  {name}: {{agent: clusterd:Dummy"
+        text = text.replace(agent, f"{agent}, params: {{state: 'secret:pem'}}")
+    site = Site(text)
+    site.added = [a_problem("certificate", "web", severity="error")]
+    site.tell(40)
+    site.added += [a_problem("secret-differs", "secret pem")]
+    site.tell(40)
+    site.added = []
+    site.tell(100)
+
+    assert site.phases() == ["opened"] * incidents + ["resolved"] * incidents
+
+
 def test_fence_devices_that_fail_together_are_one_incident():
     devices = "".join(
         f"  ipmi-{node}: {{agent: 'fence:fence_dummy', params: {{hosts: {node}}}}}\n"

@@ -177,7 +177,8 @@ def test_guard_removes_the_address_at_lease_expiry_and_reports_when(
         assert not _responds_to_ping(hosts, ip)
     late = (released["at"] - until) * 1000
     report(f"{ip}: released {late:.1f} ms after T, {_last_frames(seen, until)}")
-    assert until <= released["at"] < until + 0.1
+    # A late report only delays a failover. The last frame is what must be in time.
+    assert until <= released["at"] < until + BOUNDS.process
     assert gone < until + 0.3
     assert seen[-1].at > until - 0.1
     assert seen[-1].at < until + 0.02

@@ -178,7 +178,7 @@ def test_guard_removes_the_address_at_lease_expiry_and_reports_when(
     late = (released["at"] - until) * 1000
     report(f"{ip}: released {late:.1f} ms after T, {_last_frames(seen, until)}")
     # A late report only delays a failover. The last frame is what must be in time.
-    assert until <= released["at"] < until + BOUNDS.process
+    assert until <= released["at"] < until + 0.3
     assert gone < until + 0.3
     assert seen[-1].at > until - 0.1
     assert seen[-1].at < until + 0.02

@@ -1,7 +1,6 @@
 """Write a payload as a Debian package."""
 
 import hashlib
-import shutil
 from pathlib import Path
 
 from scripts.packages.payload import (
@@ -11,6 +10,7 @@ from scripts.packages.payload import (
     call,
     set_times_and_modes,
     stage_files,
+    write_maintainer_scripts,
 )
 
 
@@ -62,9 +62,7 @@ def _write_control(stage: Path, **fields: str) -> None:
     (control / "md5sums").write_text(
         "".join(f"{_md5(each)}  {each.relative_to(stage)}\n" for each in files)
     )
-    for script in (PACKAGING / "scripts").iterdir():
-        shutil.copyfile(script, control / script.name)
-        (control / script.name).chmod(0o755)
+    write_maintainer_scripts(control)
 
 
 def _md5(file: Path) -> str:

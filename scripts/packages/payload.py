@@ -123,6 +123,16 @@ def stage_files(payload: Payload, stage: Path, layout: str) -> None:
     _add_documentation(stage)
 
 
+def write_maintainer_scripts(directory: Path) -> None:
+    """Write the scripts that dpkg and RPM run, which cannot source another file."""
+    common = (PACKAGING / "scripts/common.sh").read_text()
+    directory.mkdir(exist_ok=True)
+    for name in ("preinst", "postinst", "prerm", "postrm"):
+        text = (PACKAGING / "scripts" / name).read_text()
+        (directory / name).write_text(text.replace(". ./common.sh\n", common))
+        (directory / name).chmod(0o755)
+
+
 def set_times_and_modes(tree: Path, epoch: int) -> None:
     """Remove the traces of when and under which umask the files were written."""
     for path in (tree, *tree.rglob("*")):

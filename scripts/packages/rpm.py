@@ -10,6 +10,7 @@ from scripts.packages.payload import (
     call,
     set_times_and_modes,
     stage_files,
+    write_maintainer_scripts,
 )
 
 
@@ -19,8 +20,7 @@ def write_rpm(payload: Payload, output: Path) -> Path:
     stage_files(payload, stage := top / "stage", "RPM")
     set_times_and_modes(stage, payload.epoch)
     (top / "files").write_text("".join(_file_list(stage, stage)))
-    # A spec cannot name a script whose path has a space, as the checkout's may.
-    shutil.copytree(PACKAGING / "scripts", top / "scripts")
+    write_maintainer_scripts(top / "scripts")
     values = {
         "_topdir": top,
         "clusterd_version": payload.package_version,

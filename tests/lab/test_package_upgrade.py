@@ -9,6 +9,8 @@ import contextlib
 import os
 import re
 import shutil
+import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -73,6 +75,17 @@ while True:
         if client.recv(4096):
             client.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok")
 """
+MONITOR_INTERVAL = 10.0
+AS_AN_AGENT = """
+export CLUSTERD_RESOURCE=test
+clusterd-python -c 'import clusterd.ocf.program; print(clusterd.__version__)'
+/var/lib/clusterd/tools/crm_node -n
+"""
+LEFT_BY_UPGRADE = """
+cd /usr/lib
+find . -maxdepth 1 -name 'clusterd?*'
+find clusterd -name '*.pth' -o -name site-packages -empty
+"""
 DROP_IN = "/etc/systemd/system/clusterd.service.d/override.conf"
 
 
@@ -84,6 +97,30 @@ def guard_units(site):
     """Return the units that the members' guards are in."""
     script = "ps -o unit= -p $(pgrep -f 'm clusterd[.]guard ')"
     return {each.strip() for each in on_all(site.members, script)}
+
+
+def install_with_pause(host, package):
+    """Install a package, and let every monitor run while half its files are new."""
+    before = shell(host, AS_AN_AGENT)
+    script = f"{INSTALL} -oDpkg::Use-Pty=0 -oDpkg::Options::=--debug=10 {package} 2>&1"
+    command = [*host.nsenter_command(), "setsid", "--wait", "sh", "-c", script]
+    with subprocess.Popen(
+        command,
+        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as apt:
+        # dpkg blocks as soon as nobody reads its trace.
+        assert any(re.search("deferred extract.*/clusterd/cli/", e) for e in apt.stdout)
+        time.sleep(MONITOR_INTERVAL + 2)
+        pending = shell(host, "find /usr/lib/clusterd -name '*.dpkg-new'")
+        assert "/clusterd/ocf/" in pending
+        assert "/resource.d/clusterd/" not in pending
+        assert shell(host, AS_AN_AGENT) == before
+        output = [each for each in apt.stdout if not each.startswith("D000")]
+    assert apt.returncode == 0, "".join(output)
+    assert shell(host, LEFT_BY_UPGRADE) == ""
 
 
 class Site:
@@ -113,6 +150,15 @@ class Site:
             self.members,
             "pgrep -f '^/usr/bin/python3 -S /lab/server.py'; pgrep -ox haproxy || true",
         )
+
+    def install(self, package, **others):
+        """Install a package on all members, but `others` on the named ones."""
+
+        def install_on(host):
+            install_with_pause(host, f"/lab/{others.get(host.name, package)}")
+
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(install_on, self.members))
 
     def reconfigure_proxies(self):
         """Make the HAProxy agent on every node read and apply new settings."""
@@ -180,7 +226,7 @@ def without_harm(site):
     yield
     site.await_health()
     assert [each for each in site.traffic.since(start) if not each.is_ok] == []
-    assert site.resource_pids() == pids
+    assert site.resource_pids() == pids, shell(site.first, "clusterctl history")
     restarts = on_all(site.members, "systemctl show -P NRestarts clusterd")
     assert set(restarts) == {"0\n"}
 
@@ -190,12 +236,12 @@ def site(released_site):
     """Upgrade all members, take them back, upgrade them again, and finalize."""
     site, first, second = released_site, *released_site.members[:2]
     with without_harm(site):
-        on_all(site.members, f"{INSTALL} /lab/new.deb")
+        site.install("new.deb")
         site.reconfigure_proxies()  # The released runners execute the new agents.
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
         assert guard_units(site) == {"clusterd-guard.service"}
 
-        on_all(site.members, f"{INSTALL} /lab/old.deb")
+        site.install("old.deb")
         site.reconfigure_proxies()  # The new runners execute the released agents.
         shell(first, "clusterctl cluster upgrade apply n2 --pause 1s")
         assert running_versions(first) == {LATEST.version, __version__}
@@ -205,8 +251,7 @@ def site(released_site):
         assert guard_units(site) == {"clusterd.service"}
         on_all(site.members, "! systemctl is-active clusterd-guard")
 
-        on_all([e for e in site.members if e is not second], f"{INSTALL} /lab/new.deb")
-        shell(second, f"{INSTALL} /lab/portable.deb")  # With another Python.
+        site.install("new.deb", n2="portable.deb")  # With another Python.
         assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
         site.reconfigure_proxies()
         shell(first, "clusterctl cluster upgrade apply --pause 1s")

@@ -106,7 +106,7 @@ OWN_PROXY = "^[^ ]*haproxy .*/run/resource-agents/"
 """Not the one of haproxy.service, which Debian starts."""
 RESOURCE_PIDS = f"pgrep -f '^python3 -m http.server'; pgrep -of '{OWN_PROXY}'"
 LEFTOVERS = f"""
-ls -d /usr/lib/clusterd /usr/share/clusterd /usr/bin/cluster[dc]* 2>/dev/null || :
+ls -d /usr/lib/clusterd* /usr/share/clusterd /usr/bin/cluster[dc]* 2>/dev/null || :
 find /etc/systemd /usr/lib/systemd /lib/systemd -name 'clusterd*'
 pgrep -a clusterd || :
 pgrep -af '^/usr/lib/clusterd|^clusterd|{OWN_PROXY}' || :

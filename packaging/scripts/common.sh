@@ -23,7 +23,10 @@ use_snapshot() {
         echo "$redirection" >"$site/$hook.new"
         mv "$site/$hook.new" "$site/$hook"
         # The runner forks agents from itself until a file that it has loaded changes.
-        touch "$site/clusterd/ocf/__init__.py"
+        # Less than a second keeps the byte code valid, if the file system can store it.
+        loaded=$site/clusterd/ocf/__init__.py original=$site/clusterd/__init__.py
+        touch -r "$original" -d '+0.5 seconds' -c "$loaded"
+        [ "$loaded" -nt "$original" ] || touch -c "$loaded"
     done
     # The crm_* commands skip that line, and name the directory of the code, which a
     # package with another Python deletes. The next daemon writes the file again.
@@ -33,11 +36,14 @@ use_snapshot() {
     fi
 }
 
-# After a failed upgrade, let the runner fork agents again.
-restore_timestamp() {
+# Succeeds if no file was replaced, or all were restored. Then the runner may fork again.
+undo_snapshot() {
+    diff -qr --no-dereference -x __pycache__ -x "$hook" "$snapshot" "$prefix" \
+        >/dev/null 2>&1 || return 1
     for code in "$prefix"/lib/python3.*/site-packages/clusterd; do
-        touch -c -r "$code/__init__.py" "$code/ocf/__init__.py" 2>/dev/null || true
+        touch -c -r "$code/__init__.py" "$code/ocf/__init__.py"
     done
+    remove_snapshot
 }
 
 # A snapshot that stays in use is left for the next upgrade or the removal.

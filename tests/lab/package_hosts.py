@@ -1,6 +1,9 @@
 """Run scripts and `apt-get` on hosts that install the Debian package."""
 
+import contextlib
 import json
+import re
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from scripts.lab.testbed import boot_now
@@ -23,6 +26,26 @@ def shell(host, script):
 def on_all(hosts, script):
     with ThreadPoolExecutor() as pool:
         return list(pool.map(lambda host: shell(host, script), hosts))
+
+
+@contextlib.contextmanager
+def suspended_installation(host, package):
+    """Yield an `apt-get` that has replaced the agents, but not yet the SDK."""
+    script = f"{INSTALL} -oDpkg::Use-Pty=0 -oDpkg::Options::=--debug=10 {package} 2>&1"
+    with subprocess.Popen(
+        [*host.nsenter_command(), "setsid", "--wait", "sh", "-c", script],
+        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as apt:
+        # dpkg blocks as soon as nobody reads its trace.
+        assert any(re.search("deferred extract.*/clusterd/cli/", e) for e in apt.stdout)
+        pending = shell(host, "find /usr/lib/clusterd -name '*.dpkg-new'")
+        assert "/clusterd/ocf/" in pending
+        assert "/resource.d/clusterd/" not in pending
+        yield apt
+        print(*(e for e in apt.stdout if not e.startswith("D000")))  # noqa: T201  # For failures.
 
 
 def document(host, words):

@@ -9,7 +9,6 @@ import contextlib
 import os
 import re
 import shutil
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -35,6 +34,7 @@ from tests.lab.package_hosts import (
     document,
     on_all,
     shell,
+    suspended_installation,
 )
 
 pytestmark = [
@@ -76,6 +76,7 @@ while True:
             client.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok")
 """
 MONITOR_INTERVAL = 10.0
+AGENT = "/usr/lib/clusterd/lib/ocf/resource.d/clusterd/HAProxy"
 AS_AN_AGENT = """
 export CLUSTERD_RESOURCE=test
 clusterd-python -c 'import clusterd.ocf.program; print(clusterd.__version__)'
@@ -85,6 +86,7 @@ LEFT_BY_UPGRADE = """
 cd /usr/lib
 find . -maxdepth 1 -name 'clusterd?*'
 find clusterd -name '*.pth' -o -name site-packages -empty
+find clusterd -name '*.py' -newer clusterd/pyvenv.cfg
 """
 DROP_IN = "/etc/systemd/system/clusterd.service.d/override.conf"
 
@@ -102,24 +104,10 @@ def guard_units(site):
 def install_with_pause(host, package):
     """Install a package, and let every monitor run while half its files are new."""
     before = shell(host, AS_AN_AGENT)
-    script = f"{INSTALL} -oDpkg::Use-Pty=0 -oDpkg::Options::=--debug=10 {package} 2>&1"
-    command = [*host.nsenter_command(), "setsid", "--wait", "sh", "-c", script]
-    with subprocess.Popen(
-        command,
-        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        text=True,
-    ) as apt:
-        # dpkg blocks as soon as nobody reads its trace.
-        assert any(re.search("deferred extract.*/clusterd/cli/", e) for e in apt.stdout)
+    with suspended_installation(host, package) as apt:
         time.sleep(MONITOR_INTERVAL + 2)
-        pending = shell(host, "find /usr/lib/clusterd -name '*.dpkg-new'")
-        assert "/clusterd/ocf/" in pending
-        assert "/resource.d/clusterd/" not in pending
         assert shell(host, AS_AN_AGENT) == before
-        output = [each for each in apt.stdout if not each.startswith("D000")]
-    assert apt.returncode == 0, "".join(output)
+    assert apt.returncode == 0
     assert shell(host, LEFT_BY_UPGRADE) == ""
 
 
@@ -369,6 +357,7 @@ def test_routine_commands_leave_the_daemon_and_the_resources_alone(site):
             "nft flush ruleset",
         ):
             shell(host, command)
+            assert shell(host, LEFT_BY_UPGRADE) == ""
 
         site.reconfigure_proxies()
         wait_until(
@@ -423,3 +412,20 @@ def test_install_warns_of_what_the_host_lacks(released_site):
     assert "warning: without cgroup v2" in shell(host, no_cgroups)
     shell(host, "chmod o-r /usr/lib/clusterd")
     assert "`chmod -R a+rX /usr/lib/clusterd`" in shell(host, install)
+
+
+def test_agents_work_until_an_interrupted_upgrade_is_completed(released_site):
+    host = released_site.spare
+    failing = "head -c 2000000 /lab/new.deb >/root/part.deb; ! dpkg -i /root/part.deb"
+    shell(host, "dpkg --install /lab/old.deb")
+    shell(host, failing)
+    assert shell(host, LEFT_BY_UPGRADE) == ""
+
+    with suspended_installation(host, "/lab/new.deb"):
+        shell(host, "pkill -KILL -x dpkg")
+    shell(host, failing)
+
+    assert "<resource-agent" in shell(host, f"CLUSTERD_RESOURCE=x {AGENT} meta-data")
+    shell(host, "dpkg --install /lab/new.deb")
+    assert shell(host, LEFT_BY_UPGRADE) == ""
+    shell(host, "dpkg --remove clusterd")

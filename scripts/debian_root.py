@@ -5,6 +5,7 @@ its own packages, and shares this machine's kernel, network and /tmp. Needs root
 """
 
 import argparse
+import fcntl
 import os
 import shutil
 import subprocess
@@ -42,12 +43,19 @@ def bootstrap(root: Path, release: str, packages: Iterable[str], variant: str) -
     """Install Debian into `root`, unless it exists. Raises CalledProcessError."""
     if root.exists():
         return
+    root.parent.mkdir(parents=True, exist_ok=True)
+    with root.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # Another run may be installing it.
+        if not root.exists():
+            _install(root, release, packages, variant)
+
+
+def _install(root: Path, release: str, packages: Iterable[str], variant: str) -> None:
     if shutil.which("mmdebstrap") is None:
         _run("apt-get", "update")
         _run("apt-get", "install", "--yes", "--no-install-recommends", "mmdebstrap")
     partial = root.with_suffix(".partial")
     shutil.rmtree(partial, ignore_errors=True)
-    root.parent.mkdir(parents=True, exist_ok=True)
     # The mounts of an interrupted installation end with their namespace.
     _run(
         *("unshare", "--mount", "mmdebstrap", f"--variant={variant}", "--mode=root"),

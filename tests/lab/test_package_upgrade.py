@@ -416,7 +416,7 @@ def test_install_warns_of_what_the_host_lacks(released_site):
 
 def test_agents_work_until_an_interrupted_upgrade_is_completed(released_site):
     host = released_site.spare
-    failing = "head -c 2000000 /lab/new.deb >/root/part.deb; ! dpkg -i /root/part.deb"
+    failing = "head -c 2000000 /lab/new.deb >/srv/part.deb; ! dpkg -i /srv/part.deb"
     shell(host, "dpkg --install /lab/old.deb")
     shell(host, failing)
     assert shell(host, LEFT_BY_UPGRADE) == ""

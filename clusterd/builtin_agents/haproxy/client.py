@@ -101,6 +101,8 @@ class HAProxyClient:
         while time.monotonic() < until:
             said = response or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
+                if "cannot bind" in said:
+                    self._await_listeners(until, summarize_alerts(said))
                 raise Failed(
                     "reload failed; HAProxy keeps running with its old configuration:"
                     f" {summarize_alerts(said)}"
@@ -114,6 +116,26 @@ class HAProxyClient:
                 problem = describe_error(error)
             time.sleep(0.01)
         raise Failed(f"reload was not confirmed: {problem}")
+
+    def _await_listeners(self, until: float, cause: str) -> None:
+        """Wait until the old worker accepts connections again after a failed bind.
+
+        The master pauses that worker's listeners while it repeats the bind, and reports
+        the failure without waiting for them to resume.
+        """
+        while True:
+            try:
+                lines = self.statistics()
+            except OSError as error:
+                problem = describe_error(error)
+            else:
+                paused = [e["proxy"] for e in lines if e["status"] == "PAUSED"]
+                if not paused:
+                    return
+                problem = f"frontend {paused[0]} is still paused"
+            if time.monotonic() >= until:
+                raise Failed(f"reload failed, and {problem}: {cause}")
+            time.sleep(0.01)
 
     def _command(
         self, path: str, question: str, on_wait: "Callable[[], None] | None" = None

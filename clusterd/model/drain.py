@@ -1,6 +1,9 @@
 """How the holds of `clusterd drain` are recognized."""
 
-from clusterd.model.status import Status
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:  # Loading the model would double the start time of `clusterctl`.
+    from clusterd.model.status import Status
 
 SHUTDOWN, SERVICE_STOP = "system shutdown", "service stop"
 """The messages of its standby."""
@@ -13,6 +16,6 @@ def restart_message(node: str) -> str:
     return f"service restart on {node}"
 
 
-def is_service_stopped(status: Status, node: str) -> bool:
+def is_service_stopped(status: "Status", node: str) -> bool:
     """Tell whether `node` was drained for a stop of its service, and is not back."""
     return any((e.node, e.message) == (node, SERVICE_STOP) for e in status.holds)

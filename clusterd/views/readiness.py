@@ -109,14 +109,3 @@ def unconnected_obstacle(node: str, cluster: str, links: Sequence[Link]) -> Obst
         " then continues by itself",
         cluster=cluster,
     )
-
-
-def firewall_note(firewall: str) -> str:
-    """Return the advice of `cluster init` and `join` for an active firewall, or ""."""
-    command = {
-        "firewalld": "firewall-cmd --permanent --add-service=clusterd &&"
-        " firewall-cmd --reload",
-        "ufw": "ufw allow clusterd",
-    }.get(firewall)
-    opening = "to open the cluster's default ports, run on every node"
-    return f"{firewall} is active; {opening}: {command}" if command else ""

@@ -464,6 +464,7 @@ def test_common_command_imports_no_heavy_modules(command: str) -> None:
         set() if command in ("cluster", "config") else {"pathlib"}
     )  # These read files.
     assert heavy & {each.partition(".")[0] for each in loaded} == set()
+    assert "clusterd.model.configuration" not in loaded
 
 
 def test_applying_a_file_does_not_load_the_configuration_model() -> None:

@@ -21,7 +21,6 @@ from clusterd.cli.session import HEALTH_TIMEOUT, Session
 from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt
 from clusterd.host.inspection.other_software import active_firewall
 from clusterd.state.documents import HealthDocument
-from clusterd.views.readiness import firewall_note
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
@@ -32,6 +31,11 @@ _ADDRESS = click.option(
     " links.",
 )  # fmt: skip
 _POLL_INTERVAL = 0.1
+_OPEN_PORTS = {
+    "firewalld": "firewall-cmd --permanent --add-service=clusterd &&"
+    " firewall-cmd --reload",
+    "ufw": "ufw allow clusterd",
+}
 
 
 class ClusterDocument(TypedDict):
@@ -169,8 +173,12 @@ def join(
 
 
 def _advise_on_firewall(session: Session) -> None:
-    if note := firewall_note(active_firewall()):
-        session.inform(f"note: {note}")
+    firewall = active_firewall()
+    if command := _OPEN_PORTS.get(firewall):
+        session.inform(
+            f"note: {firewall} is active; to open the cluster's default ports, run on"
+            f" every node: {command}"
+        )
 
 
 @cluster.command()

@@ -160,6 +160,7 @@ class _View:
         self._has_fencing = state.configuration.has_fencing
         self._holdings = cache(lambda member: held_resources(state, member.name))
         self._unfreezable = cache(lambda node: unfreezable_resources(state, node))
+        self._needs_operator = cache(lambda node: needs_operator(state, node))
         self._longest_stop = cache(self._find_longest_stop)
         self._bound = cache(lambda member, each: release_bound(state, member, each))
 
@@ -319,7 +320,7 @@ class _View:
         }
         if release is Release.STOP and basis not in ("maintenance", "unleased"):
             self._add_failed_stop(document, name)
-        if needs_operator(self._state, member.name):
+        if self._needs_operator(member.name):
             document["needs_operator"] = True
         return document
 

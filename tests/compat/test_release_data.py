@@ -133,11 +133,13 @@ AFTER_THE_SNAPSHOT = (
     "maintenance on --resource untouched -m cable --yes --wait=2min",
 )
 CAUSE_A_SNAPSHOT = """
+from concurrent.futures import ThreadPoolExecutor
 from clusterd.client import Cluster
-cluster = Cluster(timeout=60)
 fill = {"name": "fill", "kind": "private", "agent": "db"}  # These make no history.
-for number in range(1000):
-    cluster.ask("attribute-set", {**fill, "value": str(number)})
+def commit(number):
+    Cluster(timeout=60).ask("attribute-set", {**fill, "value": str(number)})
+with ThreadPoolExecutor(8) as pool:  # Concurrent entries share a write and a plan.
+    list(pool.map(commit, range(1000)))
 """
 CREATE_API_OBJECTS = """
 from clusterd.client import Cluster

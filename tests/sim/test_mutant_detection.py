@@ -14,6 +14,7 @@ SEEDS_MAX = 2000
 FIRST_SEEDS = {
     "renews-despite-tiebreaker": 7,
     "guard-never-resets": 28,
+    "resets-without-limit": 47,
     "thaws-too-late": 27,
     "promotes-former-primary": 112,
     "promotes-best-running-replica": 27,

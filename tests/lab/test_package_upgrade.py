@@ -95,10 +95,10 @@ def daemon_pid(host):
     return int(host.run("systemctl", "show", "-P", "MainPID", "clusterd"))
 
 
-def guard_units(site):
-    """Return the units that the members' guards are in."""
+def guard_units(hosts):
+    """Return the units that the hosts' guards are in."""
     script = "ps -o unit= -p $(pgrep -f 'm clusterd[.]guard ')"
-    return {each.strip() for each in on_all(site.members, script)}
+    return {each.strip() for each in on_all(hosts, script)}
 
 
 def install_with_pause(host, package):
@@ -139,14 +139,14 @@ class Site:
             "pgrep -f '^/usr/bin/python3 -S /lab/server.py'; pgrep -ox haproxy || true",
         )
 
-    def install(self, package, **others):
-        """Install a package on all members, but `others` on the named ones."""
+    def install(self, hosts, package, **others):
+        """Install a package on the hosts, but `others` on the named ones."""
 
         def install_on(host):
             install_with_pause(host, f"/lab/{others.get(host.name, package)}")
 
         with ThreadPoolExecutor() as pool:
-            list(pool.map(install_on, self.members))
+            list(pool.map(install_on, hosts))
 
     def reconfigure_proxies(self):
         """Make the HAProxy agent on every node read and apply new settings."""
@@ -220,26 +220,32 @@ def without_harm(site):
 
 
 @pytest.fixture(scope="module")
-def site(released_site):
-    """Upgrade all members, take them back, upgrade them again, and finalize."""
+def site(released_site, request):
+    """Upgrade all members, take n2 back, upgrade it again, and finalize.
+
+    With `--long`, all members go back.
+    """
     site, first, second = released_site, *released_site.members[:2]
+    is_long = request.config.getoption("--long")
+    returning = site.members if is_long else [second]
     with without_harm(site):
-        site.install("new.deb")
+        site.install(site.members, "new.deb")
         site.reconfigure_proxies()  # The released runners execute the new agents.
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
-        assert guard_units(site) == {"clusterd-guard.service"}
+        assert guard_units(site.members) == {"clusterd-guard.service"}
 
-        site.install("old.deb")
+        site.install(returning, "old.deb")
         site.reconfigure_proxies()  # The new runners execute the released agents.
         shell(first, "clusterctl cluster upgrade apply n2 --pause 1s")
         assert running_versions(first) == {LATEST.version, __version__}
         site.reconfigure_proxies()
-        shell(first, "clusterctl cluster upgrade apply --pause 1s")
-        assert running_versions(first) == {LATEST.version}
-        assert guard_units(site) == {"clusterd.service"}
-        on_all(site.members, "! systemctl is-active clusterd-guard")
+        if is_long:
+            shell(first, "clusterctl cluster upgrade apply --pause 1s")
+            assert running_versions(first) == {LATEST.version}
+        assert guard_units(returning) == {"clusterd.service"}
+        on_all(returning, "! systemctl is-active clusterd-guard")
 
-        site.install("new.deb", n2="portable.deb")  # With another Python.
+        site.install(returning, "new.deb", n2="portable.deb")  # With another Python.
         assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
         site.reconfigure_proxies()
         shell(first, "clusterctl cluster upgrade apply --pause 1s")
@@ -259,7 +265,7 @@ def test_upgrade_ends_finalized_with_the_new_build_in_every_process(site):
 
 
 def test_upgrade_moves_the_guard_to_its_own_unit(site):
-    assert guard_units(site) == {"clusterd-guard.service"}
+    assert guard_units(site.members) == {"clusterd-guard.service"}
 
 
 def test_upgrade_applies_the_option_for_the_self_reset(site):
@@ -369,6 +375,14 @@ def test_routine_commands_leave_the_daemon_and_the_resources_alone(site):
         shell(host, "clusterctl node reload")
 
 
+@pytest.fixture
+def installed_spare(released_site):
+    """Return the host that is in no cluster, with the new package."""
+    host = released_site.spare
+    shell(host, "dpkg --install --skip-same-version /lab/new.deb")
+    return host
+
+
 def test_package_is_configured_although_its_unit_is_masked_or_fails(released_site):
     host = released_site.spare
 
@@ -387,9 +401,8 @@ def test_package_is_configured_although_its_unit_is_masked_or_fails(released_sit
     assert "clusterd is running" in shell(host, "clusterd install")
 
 
-def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(released_site):
-    host = released_site.spare
-    shell(host, "dpkg --install /lab/new.deb")
+def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(installed_spare):
+    host = installed_spare
     host.path(DROP_IN).parent.mkdir(exist_ok=True)
     host.path(DROP_IN).write_text("[Service]\nSystemCallFilter=~pidfd_open:ENOSYS\n")
 
@@ -400,9 +413,8 @@ def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(released_site)
     wait_until("the reason", lambda: "needs Linux 5.4" in shell(host, journal))
 
 
-def test_install_warns_of_what_the_host_lacks(released_site):
-    host = released_site.spare
-    shell(host, "dpkg --install /lab/new.deb")
+def test_install_warns_of_what_the_host_lacks(installed_spare):
+    host = installed_spare
     install = "clusterd install --no-start --web"
     assert "warning" not in shell(host, install)
 

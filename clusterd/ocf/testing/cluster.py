@@ -8,10 +8,12 @@ They implement the options of `attrd_updater`, `crm_attribute`, `crm_master` and
 from pathlib import Path
 
 _SCORE = "promotion-score"
+_CLUSTER = "cluster"
+"""The node under which a cluster attribute is stored."""
 _NAMES = ("attrd_updater", "crm_attribute", "crm_master", "crm_node")
 _TOOL = f"""#!/bin/sh
 node=$OCF_RESKEY_CRM_meta_on_node name={_SCORE} act= value= nodes= quiet=
-tool=${{0##*/}}
+tool=${{0##*/}} has_default=
 while [ $# -gt 0 ]; do
     case "$tool $1" in
         "crm_node -n") echo "$node"; exit ;;
@@ -22,7 +24,9 @@ while [ $# -gt 0 ]; do
         "attrd_updater -Q" | *" -G" | *" --query") act=query ;;
         "attrd_updater -A") nodes="*" ;;
         *" -Q" | *" -q" | *" --quiet") quiet=yes ;;
-        *" -d" | *" -l" | *" -t") shift ;;
+        "crm_attribute -d") has_default=yes default=$2; shift ;;
+        *" -t") [ "$2" != crm_config ] || node={_CLUSTER}; shift ;;
+        *" -d" | *" -l") shift ;;
     esac
     shift
 done
@@ -32,6 +36,7 @@ case "$act" in
     delete) rm -f "$name/$node" ;;
     query)
         if [ ! -d "$name" ] || [ ! "$nodes" ] && [ ! -e "$name/$node" ]; then
+            [ ! "$has_default" ] || exec echo "$default"
             echo "$tool: attribute does not exist" >&2
             exit 105
         fi
@@ -93,6 +98,14 @@ class Cluster:
         folder = self._memory / name
         files = folder.iterdir() if folder.is_dir() else ()
         return {each.name: each.read_text().strip() for each in files}
+
+    def remembered(self, name: str) -> str:
+        """Return the value of a cluster attribute; empty if it is not set."""
+        return self.told(name).get(_CLUSTER, "")
+
+    def forget(self, name: str) -> None:
+        """Delete a cluster attribute."""
+        (self._memory / name / _CLUSTER).unlink(missing_ok=True)
 
     def set_available(self, *nodes: str, forced: str = "") -> None:
         """Set `available` and `forced` of the replication record."""

@@ -1,11 +1,13 @@
 """Run the test tiers and summarize what failed, was skipped or did not run.
 
-usage: scripts/test [--lab | --all] [--long [--restart]] [--stage=NAME=COMMAND]...
-                    [--before=NAME=COMMAND]... [PYTEST ARGUMENTS]
+usage: scripts/test [--lab | --all] [--gate | --long [--restart]]
+                    [--stage=NAME=COMMAND]... [--before=NAME=COMMAND]...
+                    [PYTEST ARGUMENTS]
 
   (default)  the quick set: most unit tests, and a cluster with a real failover
   --lab      the process, databases and lab tiers
   --all      all tiers
+  --gate     leave out tests marked variation; implies --all unless --lab is given
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
   --stage    also run COMMAND in a lane, as the merge gate does with the storm
@@ -390,7 +392,7 @@ def _tiers(arguments: Sequence[str]) -> Sequence[str]:
         return ()
     if "--lab" in arguments:
         return ("process", "databases", "lab")
-    if "--all" in arguments or "--long" in arguments:
+    if {"--all", "--gate", "--long"} & set(arguments):
         return TIERS
     return QUICK_TIERS
 

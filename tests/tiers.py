@@ -66,6 +66,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="collect only the files that plain scripts/test runs",
     )
+    parser.addoption(
+        "--gate", action="store_true", help="leave out the tests marked variation"
+    )
     parser.addoption("--long", action="store_true", help="also run tests marked long")
 
 
@@ -123,16 +126,21 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem(name: str):
-    """Apply `long_except`. An unknown ID is an error, so that a case always remains."""
+    """Apply `long_except` and `variation_except`.
+
+    An unknown ID is an error, so that a case always remains.
+    """
     made = yield
     cases = made if isinstance(made, list) else []
-    if cases and (marker := cases[0].get_closest_marker("long_except")):
-        unknown = set(marker.args) - {each.callspec.id for each in cases}
-        if unknown or not marker.args:
-            raise pytest.UsageError(f"{name}: long_except needs case IDs: {unknown}")
-        for each in cases:
-            if each.callspec.id not in marker.args:
-                each.add_marker(pytest.mark.long)
+    for mark in ("long", "variation"):
+        if cases and (kept := cases[0].get_closest_marker(f"{mark}_except")):
+            unknown = set(kept.args) - {each.callspec.id for each in cases}
+            if unknown or not kept.args:
+                message = f"{name}: {kept.name} needs case IDs: {unknown}"
+                raise pytest.UsageError(message)
+            for each in cases:
+                if each.callspec.id not in kept.args:
+                    each.add_marker(mark)
     return made
 
 
@@ -157,6 +165,8 @@ def pytest_collection_modifyitems(
     stage = config.getoption("--inventory-stage")
 
     def is_wanted(item: pytest.Item) -> bool:
+        if config.getoption("--gate") and item.get_closest_marker("variation"):
+            return False
         return tier_of(item) in tiers and stage in (None, stage_of(item))
 
     config.hook.pytest_deselected(items=[e for e in items if not is_wanted(e)])

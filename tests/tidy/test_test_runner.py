@@ -17,7 +17,9 @@ ROOT = Path(__file__).resolve().parents[2]
 OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
 MARKERS = ("databases", "lab", "light", "long", "parallel", "process", "sim", "untimed")
-SETTINGS = "\n ".join(("[pytest]\nmarkers =", "long_except", *MARKERS))
+SETTINGS = "\n ".join(
+    ("[pytest]\nmarkers =", "long_except", "variation", "variation_except", *MARKERS)
+)
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -277,6 +279,20 @@ def test_long_except_keeps_the_named_cases_and_refuses_others(project: Path) -> 
         "test_x.py::test_a[b]": "passed",
         "test_y.py": "failed",
     }
+
+
+def test_only_the_gate_leaves_out_variations(project: Path) -> None:
+    (project / "test_x.py").write_text(
+        "import pytest\n@pytest.mark.variation_except('b')\n"
+        "@pytest.mark.parametrize('case', 'ab')\ndef test_a(case): pass\n"
+        "@pytest.mark.variation\ndef test_c(): pass"
+    )
+
+    assert run(project, "--gate", "-n", "0")[0] == 0
+
+    ran = {e["test"] for e in durations(project) if "::" in e["test"]}
+    assert ran == {"test_x.py::test_a[b]"}
+    assert "parallel: 3 passed" in run(project, "--all", "-n", "0")[1]
 
 
 def test_default_run_imports_only_the_quick_set(project: Path) -> None:

@@ -2,7 +2,7 @@
 
 import os
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 # setup.py runs this file for the version, when the package cannot be imported.
 if __package__ and not (hasattr(os, "pidfd_open") and hasattr(os, "memfd_create")):

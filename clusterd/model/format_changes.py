@@ -237,3 +237,5 @@ like any other."""
 UNRESOLVED_NAMES_FORMAT = 6
 """A proxy's report lists the host names that it has left out. Before, it has only an
 error."""
+
+# Format 7, version 0.7.0.

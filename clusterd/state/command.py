@@ -54,6 +54,7 @@ class Finalize:
     excludes_format_3: bool = False
     excludes_format_4: bool = False
     excludes_format_5: bool = False
+    excludes_format_6: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

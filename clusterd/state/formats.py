@@ -48,7 +48,9 @@ FORMAT_5 = 5
 """See `model.format_changes`."""
 FORMAT_6 = 6
 """See `model.format_changes`."""
-FORMAT = FORMAT_6
+FORMAT_7 = 7
+"""See `model.format_changes`."""
+FORMAT = FORMAT_7
 """The newest format that this version reads and writes."""
 _NEWEST_FORMAT = {
     "0.1.0": FORMAT_1,
@@ -56,6 +58,7 @@ _NEWEST_FORMAT = {
     "0.3.0": FORMAT_3,
     "0.4.0": FORMAT_4,
     "0.5.0": FORMAT_5,
+    "0.6.0": FORMAT_6,
 }
 """The newest format of each earlier release."""
 _FIRST_NEW_FIELD: dict[type, dict[str, int]] = {
@@ -92,6 +95,7 @@ def with_format(state: Replicated, number: int) -> Replicated:
         excludes_format_3=number >= FORMAT_4,
         excludes_format_4=number >= FORMAT_5,
         excludes_format_5=number >= FORMAT_6,
+        excludes_format_6=number >= FORMAT_7,
         unique_id=state.unique_id
         or (_cluster_id(state) if number >= CLUSTER_ID_FORMAT else ""),
     )

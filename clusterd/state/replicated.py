@@ -123,6 +123,8 @@ class Replicated:
     """The cluster ID; a rename keeps it, and a restore makes a new one (format 5)."""
     excludes_format_5: bool = False
     """Set from format 6 on, to stop version 0.5.0."""
+    excludes_format_6: bool = False
+    """Set from format 7 on, to stop version 0.6.0."""
 
     @property
     def awaits_confirmation(self) -> bool:

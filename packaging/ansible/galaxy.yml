@@ -1,6 +1,6 @@
 namespace: clusterd
 name: ha
-version: 0.6.0
+version: 0.7.0
 readme: README.md
 authors: [The clusterd authors]
 description: Configure and manage clusterd clusters.

@@ -140,6 +140,7 @@ def _operator_commands(wall):
             excludes_format_3=True,
             excludes_format_4=True,
             excludes_format_5=True,
+            excludes_format_6=True,
         ),
         commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
         commands.SetUser(user=user),

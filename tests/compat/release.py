@@ -47,7 +47,8 @@ SECOND = Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2)
 THIRD = Release("0.3.0", "b51a9a85b094ee5f01e8a394908b9dc2c2437fbd", format=3)
 FOURTH = Release("0.4.0", "fece6d6e0b13b5ed350f8222d7055be4751e4f51", format=4)
 FIFTH = Release("0.5.0", "fd72823652012c0549de1587d5cf4827be9fc9a6", format=5)
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH)
+SIXTH = Release("0.6.0", "bd773c01242c53390347c906afcf1b63bcc2a369", format=6)
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
 LATEST = RELEASES[-1]
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda e: e.version)

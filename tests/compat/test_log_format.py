@@ -144,7 +144,7 @@ def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
     """A daemon does not compare formats, and would compute another state."""
     cluster = FinalizingCluster.with_nodes("n1", text="")
     founded = wire.state_to_bytes(cluster.replicated)
-    flags = {f"excludes_format_{each}": release.format > each for each in (2, 3, 4, 5)}
+    flags = {f"excludes_format_{each}": release.format > each for each in range(2, 7)}
     cluster.replicated = replace(cluster.replicated, format=release.format, **flags)
 
     asyncio.run(Lbaas(cluster).send("upgrade-finalize"))

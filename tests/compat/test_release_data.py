@@ -113,6 +113,7 @@ load-balancers:
 """,
         "\nclones:\n": "  recorded-clone: {resource: recorded, promotable: true}\n",
     },
+    6: {},
 }
 """For each log format, what it adds to the configuration, and after which text."""
 BEFORE_THE_SNAPSHOT = (

@@ -36,7 +36,7 @@ def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
     proposals = [wire.command_from_bytes(each) for each in stored]
 
     kinds = {type(each.command) for each in proposals}
-    assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52, 5: 57}[release.format]
+    assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52, 5: 57, 6: 59}[release.format]
     assert [wire.command_to_bytes(each) for each in proposals] == stored
     assert [line for each in stored for line in entry_violations(release, each)] == []
 
@@ -91,7 +91,8 @@ def test_stop_record_keeps_its_fields(release, tmp_path):
 def test_reason_of_a_self_reset_is_read(release):
     (reason,) = read_reset_reasons(release.fixtures / "reset-reason.json")
 
-    assert differences(release.fixture("reset-reason"), asdict(reason)) == []
+    read = {"earlier": [], **asdict(reason)}
+    assert differences(release.fixture("reset-reason"), read) == []
 
 
 @pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)

@@ -358,6 +358,7 @@ async def finalize_upgrade(context: RequestContext) -> FinalizedDocument:
             excludes_format_3=True,
             excludes_format_4=True,
             excludes_format_5=True,
+            excludes_format_6=True,
         )
     )
     await _complete_upgrade(context, own)

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from clusterd.model.user import Role
-from clusterd.state.formats import FORMAT
+from clusterd.state.formats import FORMAT, FORMAT_5
 from clusterd.state.local.readiness import (
     VALIDATIONS_MAX,
     ProgramKind,
@@ -247,7 +247,7 @@ def test_nodes_that_gave_no_result_are_named_once_for_all_resources(served):
 
 @pytest.mark.parametrize(
     ("more", "log_format", "is_warned"),
-    [("", FORMAT, True), (", nic: eth0", FORMAT, False), ("", FORMAT - 1, False)],
+    [("", FORMAT, True), (", nic: eth0", FORMAT, False), ("", FORMAT_5, False)],
 )
 def test_new_address_outside_the_subnets_is_a_warning(
     served, more, log_format, is_warned

@@ -33,7 +33,7 @@ NOT_SAVED = {
     Replicated: "index coordinator term next_raft_id tokens history fencings done named"
     " destroyed_by timing restored user_tokens excludes_format_2 is_upgraded secrets"
     " unloaded_secrets excludes_format_3 takeovers tiebreaker excludes_format_4"
-    " excludes_format_5"
+    " excludes_format_5 excludes_format_6"
     " resets_by_default unique_id",
     Status: "history fail_counts moves rollouts removed promotions killed rejoins"
     " replications resets"

@@ -317,6 +317,7 @@ def test_takeover_records_the_coordinator(log: Log) -> None:
         (4, "0.3.0", "0.4.0"),
         (5, "0.4.0", "0.5.0"),
         (6, "0.5.0", "0.6.0"),
+        (7, "0.6.0", "0.7.0"),
     ],
 )
 def test_version_that_cannot_read_the_log_may_not_join(number, old, new):

@@ -2,7 +2,7 @@
 
 usage: scripts/test [--lab | --all] [--gate | --long [--restart]]
                     [--stage=NAME=COMMAND]... [--before=NAME=COMMAND]...
-                    [PYTEST ARGUMENTS]
+                    [--idle=NAME=COMMAND]... [PYTEST ARGUMENTS]
 
   (default)  the quick set: most unit tests, and a cluster with a real failover
   --lab      the process, databases and lab tiers
@@ -12,8 +12,10 @@ usage: scripts/test [--lab | --all] [--gate | --long [--restart]]
   --restart  discard the results that --long has recorded for these sources
   --stage    also run COMMAND in a lane, as the merge gate does with the storm
   --before   also run COMMAND beside the fast tier; the lanes start after it has ended
+  --idle     also run COMMAND beside all stages, at idle priority
 
-The duration of each stage and test is written to .test-results/durations.tsv.
+The duration and CPU time of each stage, file and test are written to
+.test-results/durations.tsv.
 The tests' temporary files are kept only if the run fails.
 
 With --long, results are recorded in .test-results. A run on the same commit with the
@@ -41,6 +43,8 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
+
+from scripts.cpu_account import CpuAccount, cpu_account
 
 TIERS = ("fast", "sim", "smoke", "process", "databases", "lab")
 QUICK_TIERS = ("fast", "smoke")
@@ -78,6 +82,7 @@ STARTUP = Path("tests/startup/sitecustomize.py")
 OWN_OPTIONS = ("--lab", "--all", "--restart")
 STAGE_OPTION = "--stage="
 BEFORE_OPTION = "--before="
+IDLE_OPTION = "--idle="
 OWN_PID_NAMESPACE = (
     *("unshare", "--pid", "--fork", "--mount-proc", "--kill-child"),
     # As process 1, the shell reaps orphans. It outlives Ctrl-C, as this script does.
@@ -132,8 +137,14 @@ class Stage:
     """The exit status; None until the stage has ended."""
     began: float = 0.0
     seconds: float = 0.0
+    cpu_seconds: float | None = None
+    """Of all processes that the stage has started; None if that is unknown."""
     resumed: int = 0
     results: dict[str, JournalEntry] = field(default_factory=dict)
+    _account: CpuAccount | None = field(default=None, init=False)
+    _cleanup: contextlib.ExitStack = field(
+        default_factory=contextlib.ExitStack, init=False
+    )
 
     def load_results(self) -> None:
         """Read the journal. An expected test that it lacks is `not run`."""
@@ -145,6 +156,15 @@ class Stage:
         """Return the tests with this outcome, each with its reason."""
         return {t: e.reason for t, e in self.results.items() if e.outcome == outcome}
 
+    def times_by_file(self) -> dict[str, tuple[float, float]]:
+        """Return the seconds and the CPU seconds of each file's tests."""
+        times: dict[str, tuple[float, float]] = {}
+        for test, entry in self.results.items():
+            file = test.partition("::")[0]
+            seconds, cpu_seconds = times.get(file, (0.0, 0.0))
+            times[file] = (seconds + entry.seconds, cpu_seconds + entry.cpu_seconds)
+        return times
+
     def progress(self) -> str:
         """Say how far the running stage is."""
         if not self.expected:
@@ -154,15 +174,19 @@ class Stage:
         text = f"{self.name} {total - len(self.tests('not run'))}/{total}"
         return f"{text} ({failed} failed)" if failed else text
 
-    def begin(self) -> None:
-        """Record the start, and how many tests an earlier run has finished."""
+    def begin(self) -> Sequence[str]:
+        """Record the start; return the command prefix that counts the CPU time."""
         self.load_results()
         self.resumed = len(self.tests("passed")) + len(self.tests("failed"))
         self.began = time.monotonic()
+        self._account = self._cleanup.enter_context(cpu_account())
+        return self._account.command_prefix() if self._account else ()
 
     def end(self, status: int) -> None:
         """Record the end. The stage fails unless all its tests have run."""
         self.seconds = time.monotonic() - self.began
+        self.cpu_seconds = self._account.seconds() if self._account else None
+        self._cleanup.close()
         self.load_results()
         if status == 0 or (self.resumed and status == NO_TESTS):
             is_whole = not self.tests("failed") and not self.tests("not run")
@@ -192,8 +216,8 @@ class Scheduler:
             if self.is_stopped:
                 return
             _print(f"== {stage.name}")
-            stage.begin()
-            stage.end(subprocess.call(stage.command))  # noqa: S603
+            counted = stage.begin()
+            stage.end(subprocess.call([*counted, *stage.command]))  # noqa: S603
             if stage.status == INTERRUPTED or (stage.status and self._stops_early):
                 self.is_stopped = True
 
@@ -222,16 +246,15 @@ class Scheduler:
     def _output(self, stage: Stage) -> Path:
         return self._scratch / f"{stage.name}.log"
 
-    def start(self, stage: Stage) -> None:
+    def start(self, stage: Stage, prefix: Sequence[str] = OWN_PID_NAMESPACE) -> None:
         """Start a stage in the background; `wait_for` collects its result."""
         if self.is_stopped:
             return
         _print(f"== {stage.name} has started; output in {self._output(stage)}")
-        prefix = IDLE_PRIORITY if stage.name == UNTIMED else OWN_PID_NAMESPACE
-        stage.begin()
+        counted = stage.begin()
         with self._output(stage).open("w") as output:
             process = subprocess.Popen(  # noqa: S603
-                [*prefix, *stage.command],
+                [*counted, *prefix, *stage.command],
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=subprocess.STDOUT,
@@ -287,9 +310,10 @@ def _run(
         each
         for each in arguments
         if each not in OWN_OPTIONS
-        and not each.startswith((STAGE_OPTION, BEFORE_OPTION))
+        and not each.startswith((STAGE_OPTION, BEFORE_OPTION, IDLE_OPTION))
     ]
     before = _command_stages(arguments, BEFORE_OPTION)
+    idle = _command_stages(arguments, IDLE_OPTION)
     commands = _command_stages(arguments, STAGE_OPTION)
     stops_early = bool({"-x", "--exitfirst"} & set(arguments))
     scheduler = Scheduler(scratch, stops_early=stops_early)
@@ -297,7 +321,7 @@ def _run(
     signal.signal(signal.SIGINT, scheduler.interrupt)
     if not tiers:
         selection = _pytest_stage(SELECTION, forwarded, scratch, files)
-        stages = [*before, selection, *commands]
+        stages = [*before, selection, *idle, *commands]
         scheduler.run_in_turn(stages)
         return stages
 
@@ -316,22 +340,25 @@ def _run(
             if name in inventory
         ]
 
-    parallel, untimed, light = planned(PARALLEL), planned(UNTIMED), planned(LIGHT)
+    parallel, light = planned(PARALLEL), planned(LIGHT)
+    idle += planned(UNTIMED)
     if stops_early or "--long" in arguments or not _has_pid_namespaces():
         others = [*planned("smoke", "process", "databases", "lab", HOWTO), *commands]
-        scheduler.run_in_turn([*before, *parallel, *untimed, *light, *others])
+        scheduler.run_in_turn([*before, *parallel, *idle, *light, *others])
     else:
         # The longest first, so that the short ones even out the lanes.
         longest = planned("lab", "process", "databases", HOWTO)
         others = [*longest, *commands, *planned("smoke")]
-        for stage in (*before, *untimed):
+        for stage in before:
             scheduler.start(stage)
+        for stage in idle:
+            scheduler.start(stage, IDLE_PRIORITY)
         scheduler.run_in_turn(parallel)
         scheduler.wait_for(before)
         for stage in light:
             scheduler.start(stage)
         scheduler.run_in_lanes(others)
-    stages = [*before, *parallel, *untimed, *light, *others]
+    stages = [*before, *parallel, *idle, *light, *others]
     for stage in stages:
         stage.load_results()  # Also of those that were not started.
     return [collect, *stages]
@@ -439,14 +466,20 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
 
 
 def _write_durations(stages: Sequence[Stage]) -> None:
-    """Write a row for each stage, without a test, and then one for each test."""
-    rows = ["stage\tstart\tseconds\tcpu_seconds\toutcome\ttest"]
+    """Write a row for each stage, then for each of its files, then for each test."""
+    rows = ["stage\tstart\tseconds\tcpu_seconds\toutcome\ttest\tfile"]
     for each in stages:
         start = "" if each.status is None else f"{each.began - stages[0].began:.0f}"
         outcome = {None: "not run", 0: "passed"}.get(each.status, "failed")
-        rows.append(f"{each.name}\t{start}\t{each.seconds:.0f}\t\t{outcome}\t")
+        cpu = "" if each.cpu_seconds is None else f"{each.cpu_seconds:.1f}"
+        rows.append(f"{each.name}\t{start}\t{each.seconds:.0f}\t{cpu}\t{outcome}\t\t")
     rows += [
-        f"{each.name}\t\t{e.seconds:.3f}\t{e.cpu_seconds:.3f}\t{e.outcome}\t{test}"
+        f"{each.name}\t\t{seconds:.3f}\t{cpu_seconds:.3f}\t\t\t{file}"
+        for each in stages
+        for file, (seconds, cpu_seconds) in each.times_by_file().items()
+    ]
+    rows += [
+        f"{each.name}\t\t{e.seconds:.3f}\t{e.cpu_seconds:.3f}\t{e.outcome}\t{test}\t"
         for each in stages
         for test, e in each.results.items()
     ]
@@ -463,7 +496,8 @@ def _describe(stage: Stage) -> str:
     text = ", ".join(counts) if stage.journal and stage.name != COLLECT else "ended"
     resumed = f" ({stage.resumed} from an earlier run)" if stage.resumed else ""
     status = f", FAILED with exit status {stage.status}" if stage.status else ""
-    return f"{text} in {stage.seconds:.0f} s{resumed}{status}"
+    cpu = "" if stage.cpu_seconds is None else f" ({stage.cpu_seconds:.0f} s of CPU)"
+    return f"{text} in {stage.seconds:.0f} s{cpu}{resumed}{status}"
 
 
 def _summarize(tiers: Sequence[str], stages: Sequence[Stage]) -> None:

@@ -4,6 +4,7 @@ Each line of the file is a JSON list: test ID, outcome, the reason for a skip, s
 and CPU seconds. A test that the file shows as passed or failed is not run again.
 """
 
+import contextlib
 import json
 import os
 from collections import Counter
@@ -11,9 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from scripts.cpu_account import CpuAccount, cpu_account
 from scripts.run_tests import read_journal
 from tests.skips import skip_reason
 
+_ACCOUNT = pytest.StashKey[CpuAccount]()
 _CPU_AT_START = pytest.StashKey[float]()
 
 
@@ -29,6 +32,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if (file := config.getoption("--journal")) is None:
         return
+    cleanup = contextlib.ExitStack()
+    config.add_cleanup(cleanup.close)
+    if account := cleanup.enter_context(cpu_account()):
+        account.join()
+        config.stash[_ACCOUNT] = account
     if hasattr(config, "workerinput"):
         # Not from the file, which grows: all workers must collect the same tests.
         config.pluginmanager.register(_Resumer(config.workerinput["finished"]))
@@ -39,20 +47,25 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(_Recorder(file))
 
 
-def _cpu_seconds() -> float:
-    """Return the CPU time of this process and of the children that it has reaped."""
-    return sum(os.times()[:4])
+def _cpu_seconds(config: pytest.Config) -> float:
+    """Return the CPU time of this process and of its descendants.
+
+    Without an account, only the children that it has reaped count.
+    """
+    account = config.stash.get(_ACCOUNT, None)
+    return account.seconds() if account else sum(os.times()[:4])
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item) -> None:
-    item.stash[_CPU_AT_START] = _cpu_seconds()
+    item.stash[_CPU_AT_START] = _cpu_seconds(item.config)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item):
     report = yield
-    report.cpu_seconds = _cpu_seconds() - item.stash[_CPU_AT_START]  # xdist sends it.
+    # xdist sends the attribute to the controller.
+    report.cpu_seconds = _cpu_seconds(item.config) - item.stash[_CPU_AT_START]
     return report
 
 

@@ -126,7 +126,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem(name: str):
-    """Apply `long_except` and `variation_except`.
+    """Apply `long_except`, `variation_except` and `variation_except_first`.
 
     An unknown ID is an error, so that a case always remains.
     """
@@ -141,7 +141,23 @@ def pytest_pycollect_makeitem(name: str):
             for each in cases:
                 if each.callspec.id not in kept.args:
                     each.add_marker(mark)
+    if cases and _keeps_only_first_case(cases[0]):
+        for each in [e for e in cases if not e.get_closest_marker("long")][1:]:
+            each.add_marker("variation")
     return made
+
+
+def _keeps_only_first_case(case: pytest.Item) -> bool:
+    markers = {each.name for each in case.iter_markers()}
+    names_its_cases = bool(markers & {"long_except", "variation_except"})
+    return "variation_except_first" in markers and not names_its_cases
+
+
+def is_variation(item: pytest.Item) -> bool:
+    """Return whether `--gate` leaves out this test."""
+    is_exempt = item.get_closest_marker("in_gate") is not None
+    markers = item.own_markers if is_exempt else item.iter_markers()
+    return any(each.name == "variation" for each in markers)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -165,7 +181,7 @@ def pytest_collection_modifyitems(
     stage = config.getoption("--inventory-stage")
 
     def is_wanted(item: pytest.Item) -> bool:
-        if config.getoption("--gate") and item.get_closest_marker("variation"):
+        if config.getoption("--gate") and is_variation(item):
             return False
         return tier_of(item) in tiers and stage in (None, stage_of(item))
 

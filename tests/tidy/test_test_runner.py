@@ -9,17 +9,18 @@ from pathlib import Path
 
 import pytest
 
+from scripts.cpu_account import HIERARCHY, cpu_account
 from scripts.lab.waiting import wait_for_text
 from scripts.run_tests import DURATIONS, JournalEntry, Stage, read_journal
 from tests.tiers import NOT_QUICK, QUICK
 
 ROOT = Path(__file__).resolve().parents[2]
+RUNNER = (sys.executable, "-m", "scripts.run_tests")
 OWN_PIDS = Path("/proc/self/ns/pid")
 PLUGINS = 'pytest_plugins = ["tests.skips", "tests.journal", "tests.tiers"]\n'
 MARKERS = ("databases", "lab", "light", "long", "parallel", "process", "sim", "untimed")
-SETTINGS = "\n ".join(
-    ("[pytest]\nmarkers =", "long_except", "variation", "variation_except", *MARKERS)
-)
+GATE_MARKERS = ("in_gate", "variation", "variation_except", "variation_except_first")
+SETTINGS = "\n ".join(("[pytest]\nmarkers =", "long_except", *GATE_MARKERS, *MARKERS))
 ENVIRONMENT = {
     "PYTHONPATH": str(ROOT),
     "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",  # Loading Hypothesis takes seconds.
@@ -112,6 +113,15 @@ def test_lab(cluster): wait(cluster)
 @pytest.mark.databases
 def test_database(): pass
 """
+DETACHING = """\
+import pytest, subprocess, sys
+
+@pytest.mark.process
+def test_a():
+    spin = "import time\\nwhile time.process_time() < 1: pass"
+    # This returns when the orphan has closed its output.
+    subprocess.run(["setsid", "--fork", sys.executable, "-c", spin], stdout=-1)
+"""
 WRITING = """\
 import pathlib, pytest
 
@@ -121,6 +131,22 @@ def test_process(tmp_path): (tmp_path / "log").touch()
 def test_lab(tmp_path):
     (tmp_path / "log").touch()
     assert not pathlib.Path("fail").exists()
+"""
+VARIATIONS = """\
+import pytest
+
+pytestmark = pytest.mark.{}
+long = pytest.param("a", marks=pytest.mark.long)
+cases = pytest.mark.parametrize("case", [long, "b", "c"])
+
+@cases
+def test_plain(case): pass
+@cases
+@pytest.mark.in_gate
+@pytest.mark.variation_except("c")
+def test_kept(case): pass
+@pytest.mark.variation
+def test_variation(): pass
 """
 SKIPPING = """\
 import pytest
@@ -138,7 +164,7 @@ def test_long(): pass
 def run(project: Path, *words: str) -> tuple[int, str]:
     """Run `scripts/test` without its preparation; return its status and summary."""
     done = subprocess.run(
-        [sys.executable, ROOT / "scripts/run_tests.py", *words],
+        [*RUNNER, *words],
         cwd=project,
         env={**os.environ, **ENVIRONMENT},
         capture_output=True,
@@ -205,6 +231,7 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     for name in ("fifo", "light", "before"):
         os.mkfifo(project / name)
     stages = ["--stage=good=touch good", "--stage=bad=sh -c 'exit 3'"]
+    stages.append("--idle=check=sh -c 'chrt --pid $$ >policy; exit 4'")
     stages.append("--before=build=sh -c 'cat before; sleep 2; touch built'")
 
     status, summary = run(project, "--all", "-n", "0", *stages)
@@ -218,15 +245,17 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     assert "light: 1 passed, 0 failed" in summary
     assert (project / "parallel").read_text() == str(OWN_PIDS.readlink())
     assert (project / "good").exists()
-    outcomes = {e["stage"]: e["outcome"] for e in durations(project) if not e["test"]}
+    outcomes = {e["stage"]: e["outcome"] for e in durations(project) if e["start"]}
     assert (outcomes["good"], outcomes["bad"]) == ("passed", "failed")
+    assert outcomes["check"] == "failed"
+    assert "SCHED_IDLE" in (project / "policy").read_text()
 
 
 @pytest.mark.lab
 def test_interrupt_tears_down_both_lanes_and_starts_no_stage(project: Path) -> None:
     (project / "test_x.py").write_text(WAITING)
     files = [project / each for each in ("test_process", "test_lab")]
-    command = [sys.executable, ROOT / "scripts/run_tests.py", "--lab"]
+    command = [*RUNNER, "--lab"]
 
     with subprocess.Popen(command, cwd=project, env=os.environ | ENVIRONMENT) as runner:
         try:
@@ -250,6 +279,21 @@ def test_run_fails_and_names_the_tests_that_were_left_out(project: Path) -> None
     first, *others = (each for each in durations(project) if each["test"])
     assert min(float(first["seconds"]), float(first["cpu_seconds"])) > 0
     assert [each["outcome"] for each in others] == ["not run"] * 2
+
+
+def test_cpu_time_of_a_stage_and_a_file_includes_their_daemons(project: Path) -> None:
+    (project / "test_x.py").write_text(DETACHING)
+
+    with cpu_account() as account:
+        if account is None:
+            pytest.skip(f"needs root and the cgroup v1 hierarchy {HIERARCHY}")
+        command = [*account.command_prefix(), *RUNNER, "--lab"]
+        subprocess.run(command, cwd=project, env=os.environ | ENVIRONMENT, check=True)
+        assert [each for each in account.directory.iterdir() if each.is_dir()] == []
+
+    stage, file, test = (e for e in durations(project) if e["stage"] == "process")
+    assert (file["file"], test["test"]) == ("test_x.py", "test_x.py::test_a")
+    assert float(stage["cpu_seconds"]) > float(file["cpu_seconds"]) >= 1
 
 
 def test_broken_module_and_command_fail_the_run_but_not_others(project: Path) -> None:
@@ -282,17 +326,18 @@ def test_long_except_keeps_the_named_cases_and_refuses_others(project: Path) -> 
 
 
 def test_only_the_gate_leaves_out_variations(project: Path) -> None:
-    (project / "test_x.py").write_text(
-        "import pytest\n@pytest.mark.variation_except('b')\n"
-        "@pytest.mark.parametrize('case', 'ab')\ndef test_a(case): pass\n"
-        "@pytest.mark.variation\ndef test_c(): pass"
-    )
+    (project / "test_x.py").write_text(VARIATIONS.format("variation"))
+    (project / "test_y.py").write_text(VARIATIONS.format("variation_except_first"))
 
     assert run(project, "--gate", "-n", "0")[0] == 0
 
-    ran = {e["test"] for e in durations(project) if "::" in e["test"]}
-    assert ran == {"test_x.py::test_a[b]"}
-    assert "parallel: 3 passed" in run(project, "--all", "-n", "0")[1]
+    tests = (each for each in durations(project) if "::" in each["test"])
+    assert {each["test"] for each in tests if each["outcome"] == "passed"} == {
+        "test_x.py::test_kept[c]",
+        "test_y.py::test_kept[c]",
+        "test_y.py::test_plain[b]",
+    }
+    assert "parallel: 10 passed" in run(project, "--all", "-n", "0")[1]
 
 
 def test_default_run_imports_only_the_quick_set(project: Path) -> None:

@@ -1,4 +1,4 @@
-# The quick checks. The merge gate, .ci/run, needs a Debian 12 machine.
+# The quick checks. The merge gate, .ci/run, needs Debian 12; see nightly.yml.
 name: check
 on: [push, pull_request]
 permissions:

@@ -42,10 +42,9 @@ class PortablePackages(NamedTuple):
 
 
 def portable_packages(directory: Path) -> PortablePackages:
-    """Return the packages in $CLUSTERD_TEST_PORTABLE, or else build them."""
-    found = Path(os.environ.get("CLUSTERD_TEST_PORTABLE") or directory / "dist")
-    if "CLUSTERD_TEST_PORTABLE" not in os.environ:
-        subprocess.run([copy_source(directory) / "scripts/package"], check=True)
+    """Build the portable packages. That is too slow for a test of the merge gate."""
+    subprocess.run([copy_source(directory) / "scripts/package"], check=True)
+    found = directory / "dist"
     return PortablePackages(*found.glob("*portable*.deb"), *found.glob("*.rpm"))
 
 

@@ -13,7 +13,12 @@ from clusterd.ocf.faults import NOT_SERVING
 from tests.agents.programs import service_command
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+    pytest.mark.variation,
+]
 
 
 @pytest.fixture
@@ -33,6 +38,7 @@ def service(tmp_path: Path, port: int) -> Iterator[Resource]:
     resource.run("stop", timeout=5)
 
 
+@pytest.mark.in_gate
 def test_start_and_stop_are_idempotent(service: Resource) -> None:
     codes = [service.run("monitor").code]
     started = service.run("start")
@@ -46,6 +52,7 @@ def test_start_and_stop_are_idempotent(service: Resource) -> None:
     assert not Path(f"/proc/{pid}/exe").exists()
 
 
+@pytest.mark.in_gate
 def test_start_waits_for_the_health_check(service: Resource, port: int) -> None:
     outcome = service.having(command=service_command(port, "late=0.5")).run("start")
 
@@ -74,6 +81,7 @@ def test_start_reports_the_reason_before_the_timeout(
     assert "returned HTTP 503" in outcome.reason
 
 
+@pytest.mark.in_gate
 def test_killed_process_is_reported_immediately(service: Resource) -> None:
     service.run("start")
     os.kill(service.pid(), signal.SIGKILL)
@@ -86,6 +94,7 @@ def test_killed_process_is_reported_immediately(service: Resource) -> None:
     assert recovered == [0, 0, 0]
 
 
+@pytest.mark.in_gate
 def test_slow_response_is_degraded_then_failed_and_reset_by_a_good_one(
     service: Resource, port: int, tmp_path: Path
 ) -> None:
@@ -174,6 +183,7 @@ def _monitor_when_serving(
     return service.having(**changes, failures="1").run("monitor", interval=10).code
 
 
+@pytest.mark.in_gate
 def test_stop_also_stops_children(service: Resource, port: int) -> None:
     service.having(command=service_command(port, "child=yes")).run("start")
     pid = service.pid()
@@ -186,6 +196,7 @@ def test_stop_also_stops_children(service: Resource, port: int) -> None:
     assert not any(Path(f"/proc/{child}/exe").exists() for child in children)
 
 
+@pytest.mark.in_gate
 def test_orphans_of_a_killed_process_are_reported_and_stopped(
     service: Resource, port: int
 ) -> None:
@@ -203,6 +214,7 @@ def test_orphans_of_a_killed_process_are_reported_and_stopped(
     assert not Path(f"/proc/{children[0]}/exe").exists()
 
 
+@pytest.mark.in_gate
 def test_process_that_ignores_sigterm_is_killed_before_the_timeout(
     service: Resource, port: int
 ) -> None:
@@ -321,6 +333,7 @@ def test_missing_unit_probes_as_stopped_and_fails_start(service: Resource) -> No
     assert [told.run(each).code for each in ("monitor", "start", "stop")] == [7, 5, 0]
 
 
+@pytest.mark.in_gate
 def test_stop_ends_a_process_that_keeps_forking(service: Resource) -> None:
 
     script = "trap '' TERM; while :; do (sleep 0.01; sleep 5 &) & sleep 0.005; done"

@@ -19,6 +19,7 @@ from tests.lab.howto.page import section
 _HIDDEN = ("/sys/kernel/security", "/etc/apparmor.d")
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(
         os.geteuid() != 0 or not all(Path(each).is_dir() for each in _HIDDEN),
         reason=f"needs root, and the mount points {_HIDDEN}",

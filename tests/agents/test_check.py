@@ -10,7 +10,11 @@ from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.parallel,
+    pytest.mark.variation_except_first,
+]
 NEEDS_ROOT = pytest.mark.skipif(os.getuid() != 0, reason="needs root")
 
 

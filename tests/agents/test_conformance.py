@@ -9,7 +9,11 @@ from clusterd.cli.agent_templates import agent_template
 from clusterd.ocf.testing.subject import Subject
 from tests.agents.runner import AGENTS, judged
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+]
 
 SERVER = "python3 -m http.server PORT --bind 127.0.0.1"
 URL = "url=http://127.0.0.1:PORT"

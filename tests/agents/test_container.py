@@ -19,7 +19,7 @@ from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
 
 # Only this tier uses the Podman store, because the process tier runs at the same time.
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 
 @pytest.fixture(scope="module")
@@ -55,6 +55,7 @@ def container(tmp_path: Path, runtime: str) -> Iterator[Resource]:
     resource.run("stop", timeout=60)
 
 
+@pytest.mark.in_gate
 def test_container_lifecycle_and_exit_detection(container: Resource) -> None:
     codes = [container.run(a, timeout=60).code for a in ("monitor", "start", "start")]
     failing = container.having(check_command="false", failures="1")
@@ -80,6 +81,7 @@ def test_suspended_container_fails_monitor(container: Resource) -> None:
     assert container.run("stop", timeout=60).code == 0
 
 
+@pytest.mark.in_gate
 def test_stop_fails_if_the_engine_of_a_running_container_is_gone(
     container: Resource,
 ) -> None:
@@ -94,6 +96,7 @@ def test_stop_fails_if_the_engine_of_a_running_container_is_gone(
     assert f"still runs as process {container.pid()}" in outcome.reason
 
 
+@pytest.mark.in_gate
 def test_foreign_container_with_the_same_name_is_never_touched(
     container: Resource,
 ) -> None:
@@ -140,6 +143,7 @@ def test_address_follows_the_container(container: Resource, tmp_path: Path) -> N
         assert f"{address}/24" not in here.addresses()
 
 
+@pytest.mark.in_gate
 def test_container_lost_by_the_engine_is_found_by_its_processes(
     container: Resource, runtime: str
 ) -> None:

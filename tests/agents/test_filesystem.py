@@ -17,6 +17,7 @@ DEAD_SERVER = Path(__file__).with_name("dead_server.py")
 pytestmark = [
     pytest.mark.process,
     pytest.mark.light,
+    pytest.mark.variation_except_first,
     pytest.mark.skipif(os.getuid() != 0, reason="only root may mount"),
 ]
 

@@ -22,6 +22,7 @@ from tests.agents.runner import AGENTS, Resource
 
 pytestmark = [
     pytest.mark.process,
+    pytest.mark.variation,
     pytest.mark.skipif(
         shutil.which("haproxy", path="/usr/sbin:/usr/bin") is None,
         reason="haproxy is not installed",
@@ -70,6 +71,7 @@ def get(port: int) -> str:
         return str(answer.read().decode())
 
 
+@pytest.mark.in_gate
 def test_start_and_stop_are_idempotent(balancer: Resource, port: int) -> None:
     codes = [balancer.run("monitor").code]
     started = balancer.run("start")
@@ -96,6 +98,7 @@ def test_master_runs_in_its_own_session(balancer: Resource) -> None:
     )
 
 
+@pytest.mark.in_gate
 def test_killed_master_is_detected_and_restarted(balancer: Resource, port: int) -> None:
     balancer.run("start")
     os.kill(balancer.pid(), signal.SIGKILL)
@@ -109,6 +112,7 @@ def test_killed_master_is_detected_and_restarted(balancer: Resource, port: int) 
     assert get(port) == "one"
 
 
+@pytest.mark.in_gate
 def test_stop_removes_the_worker_of_a_killed_master(balancer: Resource) -> None:
     balancer.run("start")
     os.kill(balancer.pid(), signal.SIGKILL)
@@ -120,6 +124,7 @@ def test_stop_removes_the_worker_of_a_killed_master(balancer: Resource) -> None:
     assert not (balancer.directory / "lb.pid").exists()
 
 
+@pytest.mark.in_gate
 def test_reused_pid_is_neither_running_nor_killed(balancer: Resource) -> None:
     balancer.directory.mkdir()
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -134,6 +139,7 @@ def test_reused_pid_is_neither_running_nor_killed(balancer: Resource) -> None:
     assert balancer.pid() != os.getpid()
 
 
+@pytest.mark.in_gate
 def test_invalid_configuration_is_rejected_with_the_alert(
     balancer: Resource, port: int
 ) -> None:
@@ -154,6 +160,7 @@ def test_port_in_use_is_named_in_the_reason(balancer: Resource, port: int) -> No
     assert "check whether haproxy.service is also running" in outcome.reason
 
 
+@pytest.mark.in_gate
 def test_reload_applies_the_configuration_without_losing_requests(
     balancer: Resource, port: int
 ) -> None:
@@ -180,6 +187,7 @@ def test_reload_applies_the_configuration_without_losing_requests(
     assert balancer.run("monitor", level=10).code == 0
 
 
+@pytest.mark.in_gate
 def test_reload_of_an_invalid_configuration_keeps_the_old_one(
     balancer: Resource, port: int
 ) -> None:
@@ -334,6 +342,7 @@ def test_main_process_is_reported_to_the_runner(balancer: Resource) -> None:
     assert int(watch.read_text()) == balancer.pid()
 
 
+@pytest.mark.in_gate
 def test_servers_can_be_listed_and_drained(balancer: Resource, port: int) -> None:
     backend = "\nbackend api\n    server a 127.0.0.1:1\n    server b 127.0.0.1:2\n"
     write(balancer, CONFIG.format(port=port, text="one") + backend)

@@ -30,7 +30,7 @@ from tests.agents.certificates import certificate
 from tests.agents.declared_proxy import HAPROXY, needs_haproxy
 from tests.unit.haproxy_config.specs import spec_of
 
-pytestmark = [pytest.mark.process, needs_haproxy]
+pytestmark = [pytest.mark.process, needs_haproxy, pytest.mark.variation]
 
 PIECES = (
     *" \"'#$%\\-{}[](),;!|&ä→a",

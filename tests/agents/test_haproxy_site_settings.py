@@ -29,7 +29,7 @@ from tests.agents.declared_proxy import (
 )
 from tests.fakes.grpc_echo import echo, echo_channel, echo_server
 
-pytestmark = [pytest.mark.process, needs_haproxy]
+pytestmark = [pytest.mark.process, needs_haproxy, pytest.mark.variation_except_first]
 
 CDN, CDN_INNER, STRANGER = "127.0.2.1", "127.0.2.2", "127.0.3.1"
 CLIENT, FORGED = "198.51.100.7", "192.0.2.66"

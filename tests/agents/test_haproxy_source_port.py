@@ -19,7 +19,7 @@ from clusterd.model.load_balancer import (
 )
 from tests.agents.declared_proxy import HAPROXY, Member, ask, needs_haproxy, new_proxy
 
-pytestmark = [pytest.mark.process, needs_haproxy]
+pytestmark = [pytest.mark.process, needs_haproxy, pytest.mark.variation]
 
 _RESET = struct.pack("ii", 1, 0)
 """Without TIME_WAIT, a client can use its port again at once."""

@@ -53,7 +53,12 @@ from tests.agents.declared_proxy import (
 )
 from tests.agents.namespaces import machine
 
-pytestmark = [pytest.mark.process, needs_haproxy]
+pytestmark = [
+    pytest.mark.process,
+    needs_haproxy,
+    pytest.mark.variation_except_first,
+    pytest.mark.variation,
+]
 
 PORT = 8000
 READY, DRAIN, STANDBY, OFF = ServerMode
@@ -112,6 +117,7 @@ def is_cut(connection: http.client.HTTPConnection) -> bool:
     return False
 
 
+@pytest.mark.in_gate
 def test_drain_moves_persistent_clients_and_lets_requests_finish(
     proxy: Proxy, a: Member, b: Member
 ) -> None:
@@ -196,6 +202,7 @@ def test_old_worker_uses_its_own_servers_for_a_renamed_pool(
     assert ask(idle).member == "a"
 
 
+@pytest.mark.in_gate
 def test_new_writer_gets_connections_only_after_those_of_the_old_are_closed(
     proxy: Proxy, a: Member, b: Member
 ) -> None:
@@ -264,6 +271,7 @@ def is_readable(connection: http.client.HTTPConnection) -> bool:
     return bool(select.select([connection.sock], [], [], 0)[0])
 
 
+@pytest.mark.in_gate
 @pytest.mark.parametrize(
     "change", [{}, {"timeout": 99.0}], ids=["current", "old worker"]
 )
@@ -373,6 +381,7 @@ def test_sync_reports_failed_checks_of_an_ordinary_pool(
     assert total == SyncResult(failures={"app": replace(failure, is_total=True)})
 
 
+@pytest.mark.in_gate
 def test_refused_version_leaves_the_previous_one_with_the_new_modes(
     proxy: Proxy, a: Member, b: Member
 ) -> None:
@@ -408,6 +417,7 @@ def test_failed_launch_does_not_quote_a_raw_line(proxy: Proxy, a: Member) -> Non
     assert "absent/socket" in proxy.file("error").read_text()
 
 
+@pytest.mark.in_gate
 def test_renewed_certificate_is_loaded_and_a_bad_one_is_not(
     proxy: Proxy, a: Member
 ) -> None:
@@ -524,6 +534,7 @@ def test_check_reports_an_occupied_port_but_not_its_own(
     assert other.occupied == (proxy.ip, PORT + 1)
 
 
+@pytest.mark.in_gate
 def test_check_names_the_keys_that_cause_errors(proxy: Proxy, a: Member) -> None:
     proxy.secret("empty").write_text("no certificate")
     raw = RawLines(

@@ -36,7 +36,7 @@ from tests.agents.declared_proxy import (
     read_response,
 )
 
-pytestmark = [pytest.mark.process, needs_haproxy]
+pytestmark = [pytest.mark.process, needs_haproxy, pytest.mark.variation_except_first]
 
 AWKWARD = """-i a  "b" 'c' #d $HOME ${PATH} %[src] \\x41 \\ }"""
 AWKWARD_NAME = "x#$%&'*+.^`|~"

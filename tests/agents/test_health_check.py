@@ -9,7 +9,11 @@ from tests.agents.certificates import certificate
 from tests.agents.programs import service_command
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+]
 
 
 @pytest.fixture

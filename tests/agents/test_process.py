@@ -17,7 +17,7 @@ from clusterd.ocf.process import MARK, NODE_MARK, identify, marked
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation_except_first]
 
 
 @pytest.fixture

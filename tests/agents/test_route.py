@@ -7,7 +7,7 @@ import pytest
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation_except_first]
 
 FORMS = [
     "default via 192.0.2.2",

@@ -15,7 +15,7 @@ from tests.agents.fake_guard import FakeGuard
 from tests.agents.namespaces import Machine, listening, machine, two_machines
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation_except_first]
 
 IPV4, IPV6 = "192.0.2.10", "2001:db8::10"
 REPAIR = {"OCF_RESKEY_CRM_meta_repair": "true"}

@@ -12,7 +12,7 @@ from scripts.lab.topology import VIP, lab
 from scripts.lab.web import login_link, start_web
 from tests.browser import browser_page
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 TIMEOUT = 60.0
 ADDRESS = {

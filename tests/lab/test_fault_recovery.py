@@ -18,7 +18,7 @@ from scripts.lab.host import Host, LabError
 from scripts.lab.testbed import BALANCER, CONTROL_PLANE, boot_now, wall_now
 from scripts.lab.topology import VIP, lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 CANNOT_RUN = 78
 TIMEOUT = 30.0

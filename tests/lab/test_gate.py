@@ -36,7 +36,11 @@ from tests.agents.declared_proxy import HAPROXY
 from tests.agents.runner import AGENTS, Outcome, Resource
 from tests.lab.two_hosts import NIC, SERVER, TwoHosts, inside
 
-pytestmark = pytest.mark.lab
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.variation_except_first,
+    pytest.mark.variation,
+]
 
 IPV4, IPV6, OTHER = "10.77.0.10", "fd77::10", "10.77.0.11"
 HTTP, TCP, MEMBER = 80, 3306, 8080
@@ -192,6 +196,7 @@ def result_of(outcome: Outcome) -> dict[str, Any]:
     return dict(json.loads(outcome.stdout))
 
 
+@pytest.mark.in_gate
 @pytest.mark.parametrize("ip", [IPV4, IPV6])
 def test_running_request_ends_and_new_clients_reach_the_next_holder(ip: str) -> None:
     with running_proxy() as proxy:
@@ -217,6 +222,7 @@ def test_running_request_ends_and_new_clients_reach_the_next_holder(ip: str) -> 
         assert ip not in proxy.on_server("ip", "-6", "route", "show", "table", "local")
 
 
+@pytest.mark.in_gate
 def test_idle_connection_is_reset_without_waiting_and_others_are_untouched() -> None:
     with running_proxy() as proxy:
         clients = []
@@ -314,6 +320,7 @@ def test_session_of_a_single_pool_is_closed_once_it_is_answered_and_quiet() -> N
         assert (result["closed"], result["cut"]) == (2, 0)
 
 
+@pytest.mark.in_gate
 def test_client_that_waits_for_the_next_writer_is_not_reset_as_idle() -> None:
     pools = [replace(e, algorithm=Algorithm.SINGLE) for e in _spec(0).balancer.pools]
     with running_proxy(pools=tuple(pools)) as proxy:

@@ -19,6 +19,7 @@ from tests.lab.howto.page import shell
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 

@@ -31,6 +31,7 @@ from tests.lab.two_hosts import NIC, Frame, TwoHosts, boottime, inside
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation_except_first,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces"),
 ]
 
@@ -427,6 +428,7 @@ def test_guard_without_clients_releases_everything_and_exits(
     assert not hosts.has(VIP)
 
 
+@pytest.mark.variation
 @BOTH
 def test_address_that_a_stop_needs_answers_only_its_own_host(
     hosts: TwoHosts, guard: GuardProcess, ip: str, tmp_path: Path

@@ -32,6 +32,7 @@ from tests.lab.packaged_pair import ADDRESS, packaged_pair
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.light,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 

@@ -10,7 +10,7 @@ from scripts.lab.host import Host
 from scripts.lab.topology import VIP, lab
 from tests.lab.observed_cluster import ONE_VIP, as_file
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 TIMEOUT = 60.0
 DEFAULT_DENY = """\

@@ -11,7 +11,7 @@ from scripts.lab.cluster import ROOT, Cluster
 from scripts.lab.topology import VIP, lab
 from tests.agents.declared_proxy import needs_haproxy
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 TIMEOUT = 90.0
 SERVICE = f"{sys.executable} -IS {ROOT}/scripts/lab/storm/service.py"

@@ -164,6 +164,7 @@ def test_failover_waits_until_a_slow_bmc_has_cut_the_power(
     site.await_return(name)
 
 
+@pytest.mark.variation
 def test_node_that_cannot_power_on_is_fenced_and_reported(site: Site) -> None:
     site.bmcs["n1"].can_power_on = False
 
@@ -194,6 +195,7 @@ def test_wrong_password_is_named_as_a_cause(site: Site) -> None:
         set_password(right)
 
 
+@pytest.mark.variation
 def test_unreachable_bmc_holds_the_failover_until_it_responds(site: Site) -> None:
     site.bmcs["n3"].set_reachable(is_reachable=False)
 

@@ -15,7 +15,7 @@ from scripts.lab.host import Host
 from scripts.lab.topology import VIP, lab
 from tests.agents.certificates import certificate
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 TIMEOUT = 60.0
 HAPROXY = "^[^ ]*haproxy "

@@ -10,7 +10,7 @@ from scripts.lab.topology import VIP
 from tests.lab.balanced_cluster import TIMEOUT, balanced_cluster
 from tests.lab.proxy_faults import kill_proxy, suspend_proxy, suspend_worker
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 BLOCK_MEMBERS = """
 add table ip test

@@ -23,6 +23,7 @@ from tests.lab.packaged_pair import TIMEOUT, packaged_pair
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.light,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
     pytest.mark.skipif(
         not Path("/usr/lib/ocf/resource.d/heartbeat/iface-vlan").exists(),

@@ -218,10 +218,12 @@ def test_released_daemon_or_guard_never_lets_a_frozen_process_run_again(tmp_path
         assert site.cluster.holders.overlap_seconds(0.0) == 0
 
 
+@pytest.mark.variation
 def test_short_gap_of_the_holder_interrupts_nothing(site):
     assert site.gap([site.cluster.holder()], DEFAULT.longest_gap - 0.5) == 0
 
 
+@pytest.mark.variation_except("with UDP")
 @pytest.mark.parametrize("has_udp", [True, False], ids=["with UDP", "gRPC alone"])
 def test_long_gap_with_a_small_mtu_only_freezes_the_resources(site, has_udp):
     paths = paths_among(site.hosts)
@@ -244,6 +246,7 @@ def test_frozen_processes_never_run_again_after_a_takeover(site):
     site.reconnect(former)
 
 
+@pytest.mark.variation
 def test_status_names_the_latency_of_a_slow_node(site):
     first, slow, _ = site.hosts
     sending = [each for each in paths_of(slow, site.hosts) if each[0] is slow]

@@ -9,7 +9,12 @@ from scripts.lab.waiting import wait_until
 from tests.lab.howto.debian_cluster import debian_hosts
 from tests.lab.howto.page import TIMEOUT, shell
 
-pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.usefixtures("systemd")]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.light,
+    pytest.mark.variation,
+    pytest.mark.usefixtures("systemd"),
+]
 
 START = f"""
 export OCF_RESOURCE_INSTANCE=recovery CLUSTERD_RUN=/nowhere

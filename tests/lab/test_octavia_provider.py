@@ -131,6 +131,7 @@ def test_project_reaches_no_other_member_and_no_management_address(octavia):
     assert octavia.settle() == []
 
 
+@pytest.mark.variation
 def test_load_balancer_serves_and_converges_after_faults_on_both_sides(octavia):
     cloud, project = octavia.cloud, uuid.uuid4().hex
     n1, n2, n3 = cloud.cluster.lab.nodes

@@ -25,6 +25,7 @@ from tests.lab.systemd_host import (
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(
         os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
     ),
@@ -65,6 +66,7 @@ def processes(host: SystemdHost, name: str = "job") -> list[int]:
     return [pid for usage in shown["usage"] for pid in usage["pids"]]
 
 
+@pytest.mark.in_gate
 def test_lease_expiry_kills_unmarked_processes_and_units(host: SystemdHost) -> None:
     configure(host)
     before, unit = processes(host), processes(host, "web")
@@ -85,6 +87,7 @@ def test_lease_expiry_kills_unmarked_processes_and_units(host: SystemdHost) -> N
     assert not {*before} & {*after}
 
 
+@pytest.mark.in_gate
 def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     host: SystemdHost,
 ) -> None:
@@ -275,6 +278,7 @@ def test_drain_of_a_masked_service_does_not_delay_a_reboot(host: SystemdHost) ->
     reboot(host)
 
 
+@pytest.mark.in_gate
 def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> None:
     """Covers a unit found running, an init script and a wrapper with a worker."""
     with host_disk() as disk:

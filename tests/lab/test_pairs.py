@@ -26,7 +26,7 @@ from tests.lab.observed_service import (
     observed_service,
 )
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 CLOSED_PORT = """\
 table inet closed {
@@ -78,6 +78,7 @@ def imported(pair: Service) -> dict:
     return document
 
 
+@pytest.mark.in_gate
 def test_power_cut_of_the_idle_node_loses_no_request(pair: Service) -> None:
     holder, idle = pair.configure(GROUP)
     began = boot_now()
@@ -151,6 +152,7 @@ def test_closed_port_on_the_idle_node_does_not_block_a_restart(pair: Service) ->
     assert pair.holders.now == (holder.name,)
 
 
+@pytest.mark.in_gate
 def test_tiebreaker_on_a_share_fails_over_after_a_power_cut(pair: Service) -> None:
     share = pair.cluster.lab.directory / "share"
     share.mkdir()
@@ -194,6 +196,7 @@ def test_imported_master_keeps_its_role_and_its_slow_script_finishes(pair: Servi
     pair.wait("the end of the slow script", lambda: roles() == handed_over)
 
 
+@pytest.mark.in_gate
 def test_imported_pair_fails_over_within_5_s_of_a_power_cut(pair: Service, imported):
     holder, idle = pair.configure(imported)
     began = boot_now()

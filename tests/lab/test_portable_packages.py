@@ -38,6 +38,7 @@ from tests.source_tree import copy_source
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(
         not can_install_packages() or cgroup2_root() is None,
         reason="needs Debian, systemd and cgroup v2",

@@ -10,7 +10,7 @@ from scripts.lab.cluster import ROOT
 from scripts.lab.topology import lab
 from scripts.lab.waiting import wait_until
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation_except_first]
 
 FIREWALL = ROOT / "examples/openstack/provider-network.nft"
 TCP, UDP = socket.SOCK_STREAM, socket.SOCK_DGRAM

@@ -8,7 +8,7 @@ from scripts.lab.testbed import boot_now
 from scripts.lab.topology import lab
 from tests.lab.observed_service import GROUP, PAST_THE_LEASE, observed_service
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 
 def test_survivor_of_three_keeps_serving_when_quorum_returns_without_the_holder():

@@ -12,7 +12,7 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.topology import VIP, lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 TIMEOUT = 60.0
 QUIET = 45.0
@@ -164,6 +164,7 @@ def test_probe_sees_every_verdict_and_opens_no_connection(cluster, nodes, ip):
     assert log.read_text().splitlines()[-1] == "[80, 81] [] [87]"
 
 
+@pytest.mark.in_gate
 def test_validate_and_health_name_each_unready_node(cluster, nodes):
     first, second, third = nodes
     write_script(second, b"exit 0\n")

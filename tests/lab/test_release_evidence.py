@@ -29,6 +29,7 @@ from tests.process.runner_harness import running_runner
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation_except_first,
     pytest.mark.skipif(
         os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
     ),
@@ -711,6 +712,7 @@ def test_killed_stop_command_fails_the_stop_until_it_finishes(
     assert node.unit(unit, "stop").status == 0
 
 
+@pytest.mark.variation
 def test_failed_stop_command_is_repeated_with_its_settings(node, service):
     node.sh("echo B=file >/run/settings.env")
     unit = service(
@@ -766,6 +768,7 @@ def test_probe_does_not_end_a_failed_stop_of_class_stop(node, name, way_out):
     assert node.script(name, "monitor", "exit 7").status == 7
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("signal", ["KILL", "TERM"])
 def test_crashed_service_stops_although_its_stop_command_fails(node, service, signal):
     unit = service("ExecStart=sleep 1012", "ExecStop=pgrep -f '^sleep 1012'")
@@ -781,6 +784,7 @@ def _slow_stop(*lines, release="", status=1):
     return pytest.param(lines, release, status, marks=pytest.mark.long)
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     ("lines", "release", "status"),
     [
@@ -824,6 +828,7 @@ def crash(node, unit, command="sleep 1020"):
     node.daemon.expect(Noticed, instance=unit)
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     "stop",
     [KILL_BY_PID_FILE, "ExecStop=sh -c 'pkill -x -f \"sleep 1020\"'"],
@@ -855,6 +860,7 @@ def test_listening_process_is_a_daemon_also_of_a_clone(node, service):
     assert node.unit(unit, "status", leased=False).status == 4
 
 
+@pytest.mark.variation
 def test_daemon_that_a_reload_replaces_has_not_crashed(node, service):
     reload = [
         f"ExecReload={e.partition('=')[2]}" for e in (KILL_BY_PID_FILE, WITH_PID_FILE)
@@ -895,6 +901,7 @@ def test_stop_that_fails_after_ending_its_daemon_has_failed(node, service, then)
     assert [node.unit(unit, "stop", forced=e).status for e in (False, True)] == [1, 1]
 
 
+@pytest.mark.variation
 def test_daemon_that_systemd_ends_after_its_stop_command_gave_up_stops(node, service):
     stop = "ExecStop=sh -c 'kill -CONT $(cat /run/@.pid) && sleep 1.1 && false'"
     unit = service(*REMAINING, WITH_PID_FILE, stop)
@@ -904,6 +911,7 @@ def test_daemon_that_systemd_ends_after_its_stop_command_gave_up_stops(node, ser
     assert node.count("sleep 1020") == 0
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     "lines",
     [[], [KILL_BY_PID_FILE.replace("=", "=-")]],
@@ -951,6 +959,7 @@ def test_stop_kills_the_daemon_in_its_own_session_and_no_other(node, service):
     assert (node.count("sleep 1021"), node.count("sleep 1022")) == (0, 1)
 
 
+@pytest.mark.variation
 def test_failed_start_stops_although_its_cleanup_fails(node, service):
     unit = service("Type=oneshot", "ExecStart=false", "ExecStopPost=false")
 

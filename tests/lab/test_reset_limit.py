@@ -12,6 +12,7 @@ from tests.lab.self_reset_site import AGENT, OWN_AGENT, packaged_site
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.light,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 

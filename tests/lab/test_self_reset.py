@@ -19,6 +19,7 @@ from tests.lab.self_reset_site import (
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs systemd and apt"),
 ]
 
@@ -46,6 +47,7 @@ class TestThreeVoters:
         with packaged_site(tmp_path_factory.mktemp("three"), package, 3) as made:
             yield made
 
+    @pytest.mark.in_gate
     @pytest.mark.parametrize(
         ("resource", "fault"),
         [(OWN_AGENT, "fails"), pytest.param(SCRIPT, "hangs", marks=pytest.mark.long)],

@@ -12,7 +12,7 @@ from scripts.lab.switch import paths_among, paths_of
 from scripts.lab.topology import lab
 from scripts.lab.waiting import TIMEOUT, wait_until
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation]
 
 ICMP_HEADERS = 28
 

@@ -11,6 +11,7 @@ from tests.lab.systemd_host import can_boot_systemd, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation_except_first,
     pytest.mark.skipif(
         os.geteuid() != 0 or not can_boot_systemd(), reason="needs systemd"
     ),

@@ -86,6 +86,7 @@ def test_faulty_node_is_silenced_before_another_takes_over(
     assert observed.writes.audit() == []
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     "names",
     [

@@ -129,6 +129,7 @@ def test_stops_run_in_order_with_a_frozen_daemon_and_a_dead_runner(cluster):
         node.send_signal(SIGCONT, DAEMON)
 
 
+@pytest.mark.variation
 def test_stops_go_on_when_the_guard_is_killed_in_the_middle(cluster):
     node = holder(cluster, "flags")
     slow = node.disk / "srv/slow-upper"
@@ -186,6 +187,7 @@ def test_restart_by_hand_changes_the_class_until_the_next_start(cluster):
     cluster.wait("class process", lambda: release() == "process", TIMEOUT)
 
 
+@pytest.mark.variation
 def test_services_in_maintenance_outlast_a_network_fault(cluster):
     node = holder(cluster, "service")
     pids = node.pids("sleep 1000007")

@@ -12,7 +12,11 @@ import pytest
 
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+]
 
 SECRET = "hunter2"  # noqa: S105  # Test value.
 SHOP = """#!/bin/sh

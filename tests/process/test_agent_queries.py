@@ -6,7 +6,7 @@ import pytest
 
 from tests.process.remote_cluster import AGENT, marker, remote_cluster, request
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 SCRIPT = "$state.report"
 UNTAGGED = AGENT.replace(
@@ -67,6 +67,7 @@ def test_action_named_report_is_not_called_without_the_tag(cluster):
     assert not any(marker(each, "worker.called").exists() for each in cluster)
 
 
+@pytest.mark.in_gate
 def test_columns_keep_the_agents_order_and_are_masked_and_printable(nodes):
     voter, remote = nodes
     set_report(voter, "echo role=primary; echo lag=; echo not a column")

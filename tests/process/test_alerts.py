@@ -157,6 +157,7 @@ class _Reader:
         self._read += len(alerts)
 
 
+@pytest.mark.variation
 @pytest.mark.light
 def test_pair_reports_checks_failovers_and_the_loss_of_the_sender() -> None:
     with (

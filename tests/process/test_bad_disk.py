@@ -15,7 +15,11 @@ from clusterd.net import tls
 from clusterd.net.certificate_files import save_ca, save_credentials
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.variation,
+    pytest.mark.variation_except_first,
+]
 
 CANNOT_RUN = 78
 YEAR = 365.0 * 86_400
@@ -64,6 +68,7 @@ def _truncate(log: Path) -> None:
         file.truncate(log.stat().st_size // 2)
 
 
+@pytest.mark.in_gate
 @pytest.mark.parametrize(
     ("harm", "words"),
     [
@@ -119,6 +124,7 @@ def test_corrupt_identity_file_is_refused(node: LocalDaemon) -> None:
     assert "clusterctl cluster join TOKEN" in output
 
 
+@pytest.mark.in_gate
 def test_identity_of_another_node_is_refused(node: LocalDaemon) -> None:
     identity = node.data / "node.json"
     identity.write_text(identity.read_text().replace('"n1"', '"n7"'))

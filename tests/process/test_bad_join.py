@@ -12,7 +12,7 @@ import pytest
 from clusterd.net.token import parse_token
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 REFUSED, USAGE, CONFLICT = 1, 64, 6
 

@@ -32,7 +32,7 @@ from tests.process.remote_cluster import (
     request,
 )
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 LONG_TIMEOUT = ("--timeout", "30")
 STATUS = ("status", *LONG_TIMEOUT)

@@ -11,7 +11,7 @@ from clusterd.api.tls_client import TlsClient
 from clusterd.model.pair import TWO_NODES
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 SCRIPT = """\
 #!/bin/sh

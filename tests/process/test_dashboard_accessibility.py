@@ -6,7 +6,7 @@ from tests.browser import browser_page, log_in, serious_findings
 from tests.fakes import dashboard_scenes as scenes
 from tests.fakes.web_site import serve_site
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 PAGES = (
     ("", "light"),

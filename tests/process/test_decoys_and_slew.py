@@ -8,7 +8,7 @@ import pytest
 
 from tests.process.local_daemon import ROOT, LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 SLEW = """
 import time

@@ -6,7 +6,7 @@ import pytest
 
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 AGENT = """
 case $1 in

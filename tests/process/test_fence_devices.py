@@ -102,6 +102,7 @@ def test_network_stays_blocked_in_a_level_with_two_devices():
     assert calls == ["a off", "a status", "b off", "b status", "b on"]
 
 
+@pytest.mark.variation
 def test_slow_device_is_reported_and_still_reboots_a_node(tmp_path):
     (tmp_path / "metadata").write_text(metadata_of("fence_vmware_rest"))
     (calls := tmp_path / "calls").touch()

@@ -13,7 +13,7 @@ from tests.process.local_daemon import LocalDaemon, machines
 from tests.process.remote_cluster import AGENT, SECRETS, configure, marker, request
 from tests.process.small_disk import SmallDiskDaemon
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 
 @pytest.fixture(scope="module")
@@ -104,6 +104,7 @@ def test_nearly_full_disk_is_a_warning_in_status_and_health(
     assert [e["verdict"] for e in checks if e["check"] == "disk"] == ["warning"]
 
 
+@pytest.mark.in_gate
 def test_voter_waits_when_its_reserve_is_used_up_and_loses_no_change(
     nodes: list[SmallDiskDaemon],
 ) -> None:

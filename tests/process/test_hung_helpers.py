@@ -10,7 +10,7 @@ import pytest
 from clusterd.host.process import process_start_time
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 AGENT = """\
 case "$1" in

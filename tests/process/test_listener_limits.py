@@ -19,7 +19,7 @@ from clusterd.wire.join import JoinRequest, request_to_bytes, response_from_byte
 from tests.loopback import reserve_port
 from tests.process.local_daemon import TIMEOUT, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 EXTRA = 20
 

@@ -17,7 +17,7 @@ from clusterd.host.storage.errors import StorageError
 from clusterd.host.storage.log_store import LogStore, Record, Save, StoredLog
 from clusterd.host.storage.log_writer import LogWriter
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation_except_first]
 
 _WRITER = """
 import sys

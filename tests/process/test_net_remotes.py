@@ -43,7 +43,7 @@ from tests.process.net_cluster import (
     running,
 )
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation_except_first]
 
 RENEW = Renew(sender=R1, session=1, sequence=1, sent_at=0, boot="b", raft_id=MEMBER_ID)
 ACK = RenewAck(sender=N1, session=1, sequence=1, sent_at=0, granted=True)

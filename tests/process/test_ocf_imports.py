@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation_except_first]
 
 ROOT = Path(__file__).resolve().parents[2]
 HEAVY = {

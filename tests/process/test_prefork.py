@@ -120,6 +120,7 @@ def bootstrap_with_slow_guard(node, guard, runner):
     assert waited > 0.9 * GUARD_START_WAIT
 
 
+@pytest.mark.variation
 def test_daemon_uses_its_forks_and_a_witness_ends_them():
     with machines("n1", "w") as (node, witness):
         forks = children(node)

@@ -157,6 +157,7 @@ def test_rules_pass_their_unit_tests():
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.variation
 def test_full_disk_alerts_until_there_is_space(prometheus):
     node = prometheus.nodes[1]
 
@@ -168,6 +169,7 @@ def test_full_disk_alerts_until_there_is_space(prometheus):
     assert kinds == [["disk-full"]] * 3
 
 
+@pytest.mark.variation
 def test_clone_without_a_promoted_instance_alerts(prometheus):
     first = prometheus.nodes[0]
     for each in prometheus.nodes:

@@ -4,7 +4,7 @@ import pytest
 
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 AGENT = """
 case $1 in

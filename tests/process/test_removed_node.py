@@ -118,6 +118,7 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         _wait_online(first, 1)
 
 
+@pytest.mark.variation
 def test_node_removed_from_a_pair_remembers_it_without_its_partner():
     def is_removed():
         return "was removed from the cluster" in first.ctl("status").stdout

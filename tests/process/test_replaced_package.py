@@ -12,7 +12,7 @@ from clusterd.api.client import ApiError, LocalClient
 from tests.compat.release import FIFTH, released_tree
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 CURRENT = Path(clusterd.__file__).parent
 

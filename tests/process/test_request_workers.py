@@ -23,7 +23,11 @@ from tests.fakes.lbaas import SETTINGS
 from tests.process.local_daemon import machines
 from tests.unit.api.served import LONG_NAME, with_warnings
 
-pytestmark = [pytest.mark.process, pytest.mark.usefixtures("helpers_from_checkout")]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.variation,
+    pytest.mark.usefixtures("helpers_from_checkout"),
+]
 
 LONG = 120.0
 STAYING = WorkerLimits(idle_seconds=LONG)

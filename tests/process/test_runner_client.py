@@ -30,7 +30,11 @@ from clusterd.model.note import Note
 from clusterd.safety.supervision import DEFAULT_LIMITS, HangLimits
 from tests.process.kernel_freezer import blocked_in_kernel
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+]
 
 Wanted = TypeVar("Wanted")
 QUICK = HangLimits(idle=1.0)

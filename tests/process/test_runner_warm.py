@@ -13,7 +13,7 @@ from clusterd.host.helpers.runner_protocol import Exited
 from clusterd.runner.orphans import MARK
 from tests.process.runner_harness import RunnerProcess, run_request, running_runner
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation_except_first]
 
 SDK = "#!/usr/bin/env python3\n# clusterd.ocf\n"
 EXEC = f"#!{sys.executable} -E\n"  # An option in the first line: never warm.

@@ -12,7 +12,7 @@ from tests.agents.declared_proxy import needs_haproxy
 from tests.process.local_daemon import machines
 from tests.process.remote_cluster import AGENT, marker, request
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 CONFIGURATION = """\
 cluster: {{name: demo}}
@@ -73,11 +73,13 @@ def nodes(cluster):
     return cluster
 
 
+@pytest.mark.in_gate
 def test_joining_node_has_the_secret_at_its_first_start(nodes):
     assert [_started_with(each) for each in nodes] == ["first-password"] * 3
     assert nodes[0].status()["problems"] == []
 
 
+@pytest.mark.in_gate
 def test_concurrent_changes_end_with_one_value_on_all_nodes(nodes):
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda each: _set(each, "raced", each.name), nodes * 2))

@@ -5,7 +5,7 @@ import pytest
 from tests.agents.certificates import certificate
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 CONFIGURATION = """\
 cluster: {{name: demo}}

@@ -11,7 +11,7 @@ import pytest
 
 from scripts.lab.waiting import wait_until
 
-pytestmark = [pytest.mark.process, pytest.mark.parallel]
+pytestmark = [pytest.mark.process, pytest.mark.parallel, pytest.mark.variation]
 
 ROOT = Path(__file__).parents[2]
 TIMEOUT = 60.0

@@ -13,7 +13,11 @@ from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 from scripts.lab.waiting import wait_for_exit, wait_for_text
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [
+    pytest.mark.process,
+    pytest.mark.light,
+    pytest.mark.variation_except_first,
+]
 
 
 def run(

@@ -7,7 +7,7 @@ import pytest
 
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 # It finds its instance by `place`, and like a database agent needs notify=true.
 AGENT = """\

@@ -8,7 +8,7 @@ from scripts.lab.waiting import wait_until
 from tests.process.local_daemon import machines
 from tests.process.remote_cluster import request
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 AGENT = """\
 case "$1" in

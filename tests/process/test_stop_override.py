@@ -9,7 +9,7 @@ import pytest
 
 from tests.process.local_daemon import LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 
 @pytest.fixture(scope="module")

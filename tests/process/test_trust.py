@@ -255,6 +255,7 @@ def _add_non_voter(voter, node):
     voter.wait("Raft's new voters", lambda: _ask(node, "status")["index"] >= index + 2)
 
 
+@pytest.mark.variation
 def test_converted_non_voter_keeps_its_clone_and_loses_log_key_and_secrets():
     with machines("n1", "n2") as (voter, node):
         _install_worker(voter, node)

@@ -28,7 +28,7 @@ from clusterd.wire.raft import entry_to_bytes
 from tests.process.local_daemon import LocalDaemon, machines, start_all
 from tests.process.remote_cluster import request
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 AHEAD = 30 * 86_400.0
 

@@ -18,6 +18,8 @@ from clusterd.sim.scenario import Theme, draw
 from clusterd.state.command import Configure
 from clusterd.state.formats import FORMAT
 
+pytestmark = pytest.mark.variation_except_first
+
 MEMBERS = {
     "address": (Kind.ADDRESS, ADDRESS, ""),
     "route": (Kind.ROUTE, "ocf:heartbeat:Route", ""),

@@ -41,6 +41,12 @@ def _first_violation(name: str, invariants: set[str]) -> RunResult | None:
     return None
 
 
+@pytest.mark.variation_except(
+    "commits-alone-invariants1",
+    "guard-leaves-addresses-invariants3",
+    "trusts-sigkill-invariants18",
+    "forgets-record-invariants40",
+)
 @pytest.mark.parametrize(
     ("mutant", "invariants"),
     [

@@ -157,6 +157,7 @@ def test_two_node_seeds_pass(seed: int) -> None:
     assert result.violation is None, "\n".join(result.lines[-60:])
 
 
+@pytest.mark.variation
 @pytest.mark.sim
 @pytest.mark.parametrize("seed", _some([4, 10, 1, 0, 2, 3, 5], 1))
 def test_five_node_seeds_pass(seed: int) -> None:
@@ -220,6 +221,7 @@ def test_pair_with_a_tiebreaker_or_availability_passes(
     assert any("isolated:" in each for each in result.lines) == chooses_availability
 
 
+@pytest.mark.variation
 @pytest.mark.sim
 def test_plans_for_commands_without_effect_are_no_violation() -> None:
     assert run_seed(3, "", 541351).violation is None

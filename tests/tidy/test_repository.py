@@ -107,6 +107,14 @@ def test_relative_links_resolve(page: Path) -> None:
     assert dead == []
 
 
+def test_scenarios_that_the_readme_lists_for_the_gate_exist() -> None:
+    section = (ROOT / "tests/README.md").read_text().split("## The merge gate")[1]
+    paths = re.findall(r"`((?:lab|process)/[^`]+)`", section.partition("\n## ")[0])
+
+    assert paths
+    assert [each for each in paths if not (ROOT / "tests" / each).exists()] == []
+
+
 def test_decision_index_lists_every_record() -> None:
     folder = ROOT / "docs/decisions"
     listed = set(re.findall(r"\]\(([\w-]+\.md)\)", (folder / "README.md").read_text()))

@@ -24,6 +24,8 @@ from clusterd.state.command import SetAttributes
 from tests.cluster.configured import apply, calls, given, loaded, running
 from tests.cluster.harness import N1, N2, N3, WALL
 
+pytestmark = pytest.mark.variation_except_first
+
 TESTS = Path(__file__).parents[2]
 
 

@@ -18,6 +18,8 @@ from clusterd.views.status import status_document
 from tests.cluster.configured import loaded
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, three
 
+pytestmark = pytest.mark.variation_except_first
+
 CLONE = """
 resources: {web: {agent: test:Echo, params: {v: $v}}}
 clones: {webs: {resource: web}}

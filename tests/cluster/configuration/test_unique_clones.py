@@ -14,6 +14,8 @@ from clusterd.state.replicated import Replicated
 from tests.cluster.configured import apply, calls, given, loaded, running
 from tests.cluster.harness import N1, N3, three
 
+pytestmark = pytest.mark.variation_except_first
+
 WEB = "resources: {web: {agent: test:Echo}}\n"
 
 

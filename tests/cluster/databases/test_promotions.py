@@ -31,6 +31,8 @@ from tests.cluster.databases.cluster import (
 )
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, three
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def without_a_current_instance():
     """Return a cluster in which only the former primary n1 has a score."""

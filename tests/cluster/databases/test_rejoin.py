@@ -32,6 +32,8 @@ from tests.cluster.databases.cluster import (
 )
 from tests.cluster.harness import N1, N2, N3, SPARSE, three
 
+pytestmark = pytest.mark.variation_except_first
+
 META = "OCF_RESKEY_CRM_meta_rejoin_"
 REPAIRING = PLAIN.replace("Echo,", "Echo, params: {v: data},").replace(
     "promotable", "notify: true, rejoin-command: repair, promotable"

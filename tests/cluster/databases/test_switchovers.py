@@ -20,6 +20,8 @@ from tests.cluster.databases.cluster import (
 )
 from tests.cluster.harness import N1, N2, N3, three
 
+pytestmark = pytest.mark.variation_except_first
+
 WITH_ADDRESS = """\
 resources:
   db: {agent: test:Echo, meta: {release: process}}

@@ -29,6 +29,8 @@ from tests.cluster.databases.cluster import (
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, three
 from tests.unit.policy.explain.scene import described
 
+pytestmark = pytest.mark.variation_except_first
+
 LACKS = "a replica that may lack commits held by"
 
 

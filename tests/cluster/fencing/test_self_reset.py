@@ -27,6 +27,8 @@ from tests.cluster.configured import apply
 from tests.cluster.fencing.site import problems
 from tests.cluster.harness import N1, N2, N3, WALL, three
 
+pytestmark = pytest.mark.variation_except_first
+
 ROUTE = """\
 cluster: {properties: {PROPERTY}}
 nodes: {n3: {}}

@@ -15,6 +15,8 @@ from tests.cluster.fencing.site import problems
 from tests.cluster.harness import N1, N2, N3, three
 from tests.unit.state.log import admitted
 
+pytestmark = pytest.mark.variation_except_first
+
 VIRTUAL = WatchdogCaveat.VIRTUAL
 DISK = """\
 cluster: {properties: {PROPERTY}}

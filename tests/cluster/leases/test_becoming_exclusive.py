@@ -8,6 +8,8 @@ from clusterd.state.reply import Accepted, Refused
 from tests.cluster.configured import loaded, running
 from tests.cluster.harness import N1, N3
 
+pytestmark = pytest.mark.variation_except_first
+
 PLAIN = "resources: {web: {agent: test:Echo}}\n"
 KEPT = (
     "resources: {web: {agent: test:Echo, meta: {on-doubt: keep}}}\n"

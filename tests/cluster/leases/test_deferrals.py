@@ -11,6 +11,8 @@ from clusterd.views.protection import protection_documents
 from tests.cluster.configured import apply, loaded
 from tests.cluster.harness import N1, N2, N3, three
 
+pytestmark = pytest.mark.variation_except_first
+
 SITE = """\
 nodes: {{n3: {{}}}}
 resources:

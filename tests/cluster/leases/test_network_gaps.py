@@ -16,6 +16,8 @@ from clusterd.state.formats import FORMAT_3
 from tests.cluster.harness import N1, N2, N3, World, one_vip, three, three_with_vip
 from tests.cluster.pairs import confirmed_off, other, two_with_vip
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def _sessions(world):
     return [(each.state, each.session) for each in world.state(N1).members]

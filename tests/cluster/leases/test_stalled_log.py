@@ -29,6 +29,8 @@ from tests.cluster.harness import (
 )
 from tests.cluster.remote.site import R1, Site, compute_clone, placed
 
+pytestmark = pytest.mark.variation_except_first
+
 BOUND = FAST.stall_timeout + FAST.loss
 Filter = Callable[[NodeName, NodeName, Input], bool]
 

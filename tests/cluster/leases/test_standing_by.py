@@ -9,6 +9,8 @@ from tests.cluster.configured import running
 from tests.cluster.harness import N1, N2, N3
 from tests.cluster.recovery.stops import APP
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def standing_by(world):
     state = world.state(N1)

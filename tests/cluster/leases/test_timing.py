@@ -14,6 +14,8 @@ from clusterd.state.reply import Accepted
 from clusterd.state.timing import takeover_timing, unconfirmed
 from tests.cluster.harness import N1, N2, N3, World, three_with_vip
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def _begin(world: World, profile: Timing, through: NodeName = N1) -> None:
     reply = world.request(through, SetTiming(profile=profile, initial=FAST))

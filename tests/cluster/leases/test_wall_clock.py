@@ -13,6 +13,8 @@ from clusterd.state.reply import Accepted
 from tests.cluster.configured import calls, running
 from tests.cluster.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
 
+pytestmark = pytest.mark.variation_except_first
+
 HOUR = 3600.0
 JUMPS = [-30 * 365 * 24 * HOUR, -5 * HOUR, 5 * HOUR, 30 * 365 * 24 * HOUR]
 

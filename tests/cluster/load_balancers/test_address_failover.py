@@ -16,6 +16,8 @@ from tests.cluster.load_balancers.cluster import (
     text,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 NODES = "nodes: {n1: {}, n2: {}, n3: {}}\n"
 POOL = "members: [192.0.2.21]"
 VIP = f"{{agent: clusterd:VIP, params: {{ip: {IP}}}}}"

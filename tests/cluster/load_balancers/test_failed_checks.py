@@ -5,6 +5,8 @@ import pytest
 from clusterd.state.command import SetDrain
 from tests.cluster.load_balancers.cluster import NODES, Cluster, syncs_during, text
 
+pytestmark = pytest.mark.variation_except_first
+
 A, B = "http/10.0.0.1:80", "http/10.0.0.2:80"
 UNSERVED = "pool web/http has no server that can take traffic"
 A_FAILS = [("pool web/http has failing members", "10.0.0.1:80 fails its health check")]

@@ -20,6 +20,8 @@ from tests.cluster.load_balancers.cluster import (
     text,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 ALL_READY = {"n1:80": "ready", "n2:80": "ready", "n3:80": "ready"}
 BY_ATTRIBUTE = "members: [{resource: app-clone, node-attribute: ip}]"
 

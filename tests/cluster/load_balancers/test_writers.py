@@ -20,6 +20,8 @@ from tests.cluster.load_balancers.cluster import (
 )
 from tests.cluster.pairs import other, pair, power_off
 
+pytestmark = pytest.mark.variation_except_first
+
 SINGLE = "protocol: tcp\nalgorithm: single\ncheck: {interval: 1s}\n"
 FOLLOWED = f"{SINGLE}members: [{{resource: app-clone}}]"
 BACKUP = "{address: 10.0.0.1:80, backup: true}"

@@ -26,6 +26,8 @@ from tests.cluster.pairs import (
     two_with_vip,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 PAIR = (N1, N2)
 CHANGE = Configure(text="", configuration=one_vip(), wall=WALL)
 

@@ -15,6 +15,8 @@ from clusterd.state.command import IssueToken
 from clusterd.state.reply import Accepted
 from tests.cluster.harness import N1, N2, N3, WALL, Disk, World, three
 
+pytestmark = pytest.mark.variation_except_first
+
 N4 = NodeName("n4")
 THEN = Saved(raft_id=3, term=4, vote=1, last_term=4, last_index=20)
 

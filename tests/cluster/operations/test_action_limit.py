@@ -7,6 +7,8 @@ import pytest
 from tests.cluster.configured import apply, calls, loaded
 from tests.cluster.harness import N1, World
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def text(limit, clones, exclusive, *, stop_all):
     names = [f"c{n}" for n in range(clones)]

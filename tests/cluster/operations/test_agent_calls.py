@@ -10,6 +10,8 @@ from tests.traces.scenarios import SCENARIOS, Scenario, play
 from tests.traces.service import Call
 from tests.traces.steps import steps_of
 
+pytestmark = pytest.mark.variation_except_first
+
 EVERY_STEP = range(100)
 SWITCHOVER = Scenario("switchover", "promote", "n2", "success", "undisturbed")
 

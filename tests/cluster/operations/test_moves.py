@@ -9,6 +9,8 @@ from tests.cluster.configured import calls
 from tests.cluster.databases.cluster import database, primaries, rate, request_move
 from tests.cluster.harness import N1, N2
 
+pytestmark = pytest.mark.variation_except_first
+
 RESOURCES = """\
 resources:
   db: {agent: test:Echo, meta: {release: process}}

@@ -14,6 +14,8 @@ from clusterd.views.resources import resource_document
 from tests.cluster.configured import apply, calls, given, loaded, running
 from tests.cluster.harness import N1
 
+pytestmark = pytest.mark.variation_except_first
+
 WEB = "resources: {web: {agent: test:Echo}}\n"
 ON_N1 = '{attribute: "#uname", value: n1}'
 

@@ -17,6 +17,8 @@ from clusterd.views.problems import removed_problems
 from tests.cluster.configured import apply, calls, loaded
 from tests.cluster.harness import N1, N2, N3, SPARSE, three
 
+pytestmark = pytest.mark.variation_except_first
+
 MAINTENANCE = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
 END_MAINTENANCE = ClearHold(kind=HoldKind.MAINTENANCE)
 EMPTY = "resources: {}"

@@ -17,6 +17,8 @@ from tests.cluster.databases.cluster import rate
 from tests.cluster.harness import N1, N2, N3, WALL, three
 from tests.cluster.pairs import power_off, problems, shut_down, status
 
+pytestmark = pytest.mark.variation_except_first
+
 NODES = (N1, N2, N3)
 ECHO = "agent: test:Echo, operations: {stop: {timeout: 5s}}"
 MISTAKES = {"probe": ("monitor", "stop"), "start": ("start", "stop")}

@@ -7,6 +7,8 @@ from clusterd.state.command import SetHold
 from tests.cluster.configured import apply, calls, loaded, running
 from tests.cluster.harness import N1, N2, N3
 
+pytestmark = pytest.mark.variation_except_first
+
 TEXT = """
 nodes: {n2: {}, n3: {}}
 resources: {vm: {agent: test:Echo, meta: {allow-migrate: true}}}

@@ -28,7 +28,7 @@ from clusterd.views.incidents import incidents
 from clusterd.views.status import history_since
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, World, three
 
-pytestmark = pytest.mark.untimed
+pytestmark = [pytest.mark.untimed, pytest.mark.variation_except_first]
 
 NODES = (N1, N2, N3)
 WEB = ResourceName("web")

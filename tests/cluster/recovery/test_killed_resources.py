@@ -16,6 +16,8 @@ from tests.cluster.databases.cluster import boot, database, power_off, primaries
 from tests.cluster.harness import N1, N2, N3, WALL, one_vip
 from tests.cluster.remote.site import R1, Site, placed
 
+pytestmark = pytest.mark.variation_except_first
+
 DB = """\
 resources: {db: {agent: test:Echo, meta: {release: process, migration-threshold: 1}}}
 clones: {dbs: {resource: db, promotable: true, notify: true}}

@@ -32,6 +32,8 @@ from tests.cluster.databases.cluster import (
 )
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, three
 
+pytestmark = pytest.mark.variation_except_first
+
 SITE = """\
 nodes: {n1: {}, n2: {}, n3: {}}
 defaults: {migration-threshold: default, failure-timeout: default}

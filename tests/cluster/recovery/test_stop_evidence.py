@@ -11,6 +11,8 @@ from tests.cluster.harness import N1, N2, N3, one_vip, three
 from tests.cluster.recovery.stops import APP, failed_stop
 from tests.cluster.remote.site import R1, Site, placed
 
+pytestmark = pytest.mark.variation_except_first
+
 WORKER = ("process 7 (worker)",)
 
 

@@ -14,6 +14,8 @@ from tests.cluster.configured import apply, running, status_of
 from tests.cluster.harness import N1, N2, N3, SPARSE, WALL, three
 from tests.cluster.remote.site import R1, Site, compute_clone, placed
 
+pytestmark = pytest.mark.variation_except_first
+
 NODES = (N1, N2, N3)
 UNCONFIGURED = AgentExited(run="", status=6, wall=0.0)
 ROUTE = """

@@ -29,6 +29,8 @@ from tests.cluster.remote.site import (
     prefer,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 SWITCH = Primitive(
     name=ResourceName("ipmi"),
     agent=AgentName("fence", "", "fence_x"),

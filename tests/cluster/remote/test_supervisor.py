@@ -16,6 +16,8 @@ from clusterd.views.status import status_document
 from tests.cluster.harness import N1, WALL
 from tests.cluster.remote.site import COMPUTE, R1, Site, compute_clone, placed
 
+pytestmark = pytest.mark.variation_except_first
+
 CLONE = placed(compute_clone(), R1)
 RESTARTED = ["start", "stop", "start"]
 

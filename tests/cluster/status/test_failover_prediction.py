@@ -14,6 +14,8 @@ from clusterd.wire.codec import to_data
 from tests.cluster.harness import N1, N2, N3, WALL
 from tests.cluster.pairs import KINDS, pair, power_off, problems, status
 
+pytestmark = pytest.mark.variation_except_first
+
 SETTINGS = {
     **KINDS,
     "fabric": KINDS["fence"].replace(

@@ -19,6 +19,8 @@ from clusterd.state.findings import Finding, findings_change, reported_findings
 from tests.cluster.harness import N1, N2, three_with_vip
 from tests.cluster.pairs import problems
 
+pytestmark = pytest.mark.variation_except_first
+
 ADDRESS = Trace("address", "192.0.2.7", ("eth0",))
 UNIT = Trace("unit", "nginx.service")
 LISTENER = Trace("listener", "0.0.0.0 80", ("/usr/sbin/nginx",))

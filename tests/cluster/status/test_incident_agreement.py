@@ -24,7 +24,7 @@ from tests.cluster.configured import loaded
 from tests.cluster.harness import N1, N2, N3, WALL, three
 from tests.cluster.pairs import power_off, shut_down, status
 
-pytestmark = pytest.mark.untimed
+pytestmark = [pytest.mark.untimed, pytest.mark.variation_except_first]
 
 ECHO = "agent: test:Echo, operations: {monitor: {interval: 3s}}"
 SITE = f"""\

@@ -23,6 +23,8 @@ from tests.cluster.status.slow_site import (
     running,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 SITE = f"""\
 resources:
   app: {{{APP}}}

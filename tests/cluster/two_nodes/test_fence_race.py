@@ -10,6 +10,8 @@ from clusterd.node.no_quorum.takeover import REBOOTS_MAX
 from tests.cluster.harness import N1, N2
 from tests.cluster.pairs import KINDS, pair, power_off
 
+pytestmark = pytest.mark.variation_except_first
+
 UNDELAYED = KINDS["fence"]
 DELAYED = UNDELAYED.replace("n1 n2", 'n1 n2, pcmk_delay_base: "n1:5s"')
 

@@ -36,6 +36,8 @@ from tests.cluster.pairs import (
     status,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 SITE = """
 resources:
   vip: {agent: test:Echo, operations: {monitor: {interval: 1s}}}

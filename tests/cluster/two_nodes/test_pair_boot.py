@@ -15,6 +15,8 @@ from tests.cluster.harness import N1, N2, N3, WALL, three_with_vip
 from tests.cluster.pair_site import PairSite
 from tests.cluster.pairs import KINDS, other, power_off, problems, shut_down, status
 
+pytestmark = pytest.mark.variation_except_first
+
 EXCLUSIVE_KINDS = pytest.mark.parametrize("kind", ["bare", "tiebreaker", "fence"])
 CHECKED_KINDS = pytest.mark.parametrize("kind", ["tiebreaker", "fence"])
 

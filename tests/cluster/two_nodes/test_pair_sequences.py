@@ -11,6 +11,8 @@ from tests.cluster.pair_site import NODES, PairSite
 from tests.cluster.pairs import KINDS, other, problems
 from tests.model.table import TRANSITIONS
 
+pytestmark = pytest.mark.variation_except_first
+
 LENGTHS = range(1, 5)
 SITES = (*KINDS, "witness")
 MODELLED = {tuple(each.split()) for each in TRANSITIONS.read_text().splitlines()}

@@ -12,6 +12,8 @@ from tests.cluster.harness import N1, N2, N3
 from tests.cluster.pair_site import PairSite
 from tests.cluster.pairs import KINDS, keeps_lease, other, problems, shut_down
 
+pytestmark = pytest.mark.variation_except_first
+
 MONITORED = "test:Echo, operations: {monitor: {interval: 1s}}"
 GROUP = f"""\
 resources:

@@ -30,6 +30,8 @@ from tests.cluster.pairs import (
     status,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 PLAIN = VIP % ""
 FENCED = """
 resources:

@@ -33,6 +33,8 @@ from tests.cluster.pairs import (
     two_with_vip,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 
 def _shots(world: World) -> list[NodeName | None]:
     cutting = (FenceAction.OFF, FenceAction.REBOOT)

@@ -22,6 +22,8 @@ from tests.cluster.pairs import (
     shut_down,
 )
 
+pytestmark = pytest.mark.variation_except_first
+
 SHARE = "cluster: {properties: {tiebreaker: /mnt/share}}\n" + VIP % ""
 EITHER = pytest.mark.parametrize("holder", [N1, N2])
 

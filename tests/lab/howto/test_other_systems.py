@@ -161,12 +161,14 @@ def keep_port_6443(cluster):
     follow(section(KUBERNETES, "Keep port 6443"), cluster.hosts, hooks)
 
 
+@pytest.mark.variation
 def test_kubernetes_address_serves_stand_ins_through_a_move(cluster):
     with ApiClient(cluster.rack, 8443) as client:
         balance_kubernetes(cluster, client, other_systems.start_tls_stand_ins)
     keep_port_6443(cluster)
 
 
+@pytest.mark.variation
 def test_openstack_addresses_follow_haproxy_through_its_restarts(cluster):
     def deploy():
         await_health(cluster, "failed")

@@ -11,7 +11,7 @@ from scripts.lab.waiting import wait_until
 from tests.lab.matrix.kinds import KINDS
 from tests.lab.matrix.scenario import booted
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 ONE_PER_PROBE = (
     "unit-plain",

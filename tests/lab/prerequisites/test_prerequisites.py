@@ -10,13 +10,14 @@ from tests.lab.prerequisites.site import running_site
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(
         not can_install_packages(), reason="needs root, systemd and APT"
     ),
 ]
 
 RESULTS = ".test-results/prerequisites.jsonl"
-GATE = (
+SAMPLE = (
     "shop-user-standbys",
     "front-check-command-holder",
     "weblb-listener-port-holder",
@@ -50,12 +51,12 @@ def check(results, case):
     assert result.violations == [], result
 
 
-class TestGate:
+class TestSample:
     """Repairs each fault as soon as its first message has arrived."""
 
     steady_after = 0.0
 
-    @each_of([each for each in cases_of(SITES["web"]) if each.id in GATE])
+    @each_of([each for each in cases_of(SITES["web"]) if each.id in SAMPLE])
     def test_rules_hold(self, results, case):
         check(results, case)
         assert results[case.id].result().outcome == "reported"

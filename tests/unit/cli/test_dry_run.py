@@ -25,6 +25,8 @@ from tests.fakes.backend import CONFIGURATION
 from tests.fakes.console import console
 from tests.fakes.installations import NEW
 
+pytestmark = pytest.mark.variation_except_first
+
 AGENT = "#!/bin/sh\n[ $1 = meta-data ] || touch $0.ran\n"
 LB = "lb create web --address 192.0.2.10 --port 80 --member 192.0.2.21:80"
 LISTENER = "lb listener add web alt --port 81 --member 192.0.2.21:81"

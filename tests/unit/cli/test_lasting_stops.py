@@ -13,6 +13,8 @@ from clusterd.state.formats import FORMAT_5, FORMAT_6, with_format
 from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
 
+pytestmark = pytest.mark.variation_except_first
+
 SITE = """\
 resources:
   worker: {agent: "clusterd:Dummy", params: {state: /worker}}

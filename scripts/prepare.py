@@ -68,6 +68,8 @@ SERVICES = {
     "/lib/systemd/systemd": "systemd",
     "/usr/bin/dbus-daemon": "dbus",
     "/usr/sbin/mkfs.ext4": "e2fsprogs",
+    "/usr/sbin/mkfs.xfs": "xfsprogs",
+    "/usr/sbin/mkfs.btrfs": "btrfs-progs",
     "/usr/sbin/sanlock": "sanlock",
     "/usr/bin/openssl": "openssl",
     "/usr/bin/git": "git",

@@ -6,7 +6,6 @@ process, which is abandoned at the timeout.
 
 import os
 import select
-import signal
 
 from clusterd.ocf.process import read_text
 
@@ -66,6 +65,8 @@ def _kill_tree(pid: int) -> None:
 
     They stay in the agent's process group, so the runner can kill them too.
     """
+    import signal  # noqa: PLC0415  # It loads `enum`.
+
     os.kill(pid, signal.SIGSTOP)  # Keep it from forking and reaping.
     for child in read_text(f"/proc/{pid}/task/{pid}/children").split():
         _kill_tree(int(child))

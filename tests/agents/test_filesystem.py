@@ -1,6 +1,7 @@
 """The Filesystem agent, in a mount namespace of its own."""
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 
 DEAD_SERVER = Path(__file__).with_name("dead_server.py")
@@ -361,8 +363,9 @@ def test_dead_server_does_not_hang_monitor(dead: Resource) -> None:
     ]
 
     assert [each.code for each in asked] == [190, 190]
-    assert asked[0].reason.startswith("in progress: cannot read")
-    assert asked[1].reason.startswith("not serving: cannot read")
+    assert asked[0].reason.startswith("in progress: the file system of")
+    assert "clusterctl move" in asked[1].reason
+    assert asked[1].reason.startswith("not serving: the file system of")
     assert [each.code for each in read] == [190, 1]
     assert "timed out after" in read[0].reason
 
@@ -418,6 +421,45 @@ def test_ext4_that_an_error_made_read_only_fails_monitor(disk: Resource) -> None
     failed = disk.run("monitor", interval=10)
 
     assert (failed.code, "read-only" in failed.reason) == (1, True)
+    assert disk.run("stop").code == 0
+
+
+@pytest.mark.parametrize("fstype", ["xfs", "ext4", "btrfs"])
+def test_file_system_whose_disk_is_gone_fails_monitor_and_stops(
+    mounted: Resource, tmp_path: Path, fstype: str
+) -> None:
+    if shutil.which(f"mkfs.{fstype}") is None:
+        pytest.skip(f"needs mkfs.{fstype}")
+    image = tmp_path / "disk"
+    with image.open("wb") as file:
+        file.truncate(300 << 20)
+    subprocess.run([f"mkfs.{fstype}", "-q", str(image)], check=True)
+    disk = mounted.having(device=str(image), fstype=fstype, options="loop", fsck="no")
+    assert [disk.run(e, interval=10).code for e in ("start", "monitor")] == [0, 0]
+    device = inside(disk, "findmnt", "-no", "SOURCE", disk.parameters["directory"])
+
+    os.truncate(image, 512)
+    subprocess.run(["losetup", "--set-capacity", device.strip()], check=True)
+    codes = [disk.run("monitor", interval=10).code for _ in range(2)]
+
+    assert codes[-1] == 1
+    assert [disk.run(action).code for action in ("stop", "monitor")] == [0, 7]
+
+
+def test_frozen_file_system_is_only_reported(disk: Resource) -> None:
+    directory = disk.parameters["directory"]
+    disk.run("start")
+
+    inside(disk, "fsfreeze", "--freeze", directory)
+    try:
+        frozen = [disk.run("monitor", interval=10, timeout=4) for _ in range(3)]
+    finally:
+        inside(disk, "fsfreeze", "--unfreeze", directory)
+
+    assert [each.code for each in frozen] == [190] * 3
+    assert frozen[-1].reason.startswith("not serving: the file system of")
+    wait_until("a passed monitor", lambda: disk.run("monitor", interval=10).code == 0)
+    assert inside(disk, "ls", "-A", directory).split() == ["lost+found"]
     assert disk.run("stop").code == 0
 
 

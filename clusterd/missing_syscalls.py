@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from typing import Any
 
-_SYS_PIDFD_SEND_SIGNAL, _SYS_PIDFD_OPEN = 424, 434
+_SYS_PIDFD_SEND_SIGNAL, _SYS_PIDFD_OPEN, _SYS_PIDFD_GETFD = 424, 434, 438
 """The same on all architectures except Alpha and MIPS."""
 _P_PIDFD = 3
 _MFD_CLOEXEC = 1
@@ -28,6 +28,11 @@ _FUNCTIONS: "dict[str, Any]" = {}
 def pidfd_open(pid: int, flags: int = 0) -> int:
     """Return a descriptor that refers to a process. Raises OSError."""
     return _call("syscall", _SYS_PIDFD_OPEN, pid, flags)
+
+
+def pidfd_getfd(pidfd: int, descriptor: int) -> int:
+    """Return a copy of another process's descriptor. Raises OSError."""
+    return _call("syscall", _SYS_PIDFD_GETFD, pidfd, descriptor, 0)
 
 
 def pidfd_send_signal(

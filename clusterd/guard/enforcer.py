@@ -147,6 +147,8 @@ class LeaseEnforcer:
         self._needs_reset = False
         """The lease ended with a class `fence` resource: starve the watchdog."""
         self._lease = Lease(until=0.0, session=0)
+        self._replicas: frozenset[str] = frozenset()
+        """The resources that the last valid lease did not allow to be promoted."""
         self._forfeited = 0
         self._released = 0
         self._asked = 0.0
@@ -286,9 +288,12 @@ class LeaseEnforcer:
         sent = self._clock() if lease.sent is None else lease.sent
         if lease.until <= sent:
             return
+        replicas = frozenset(n for n, step in lease.stops.items() if step.is_replica)
         if lease.session > self._forfeited:
-            self._leased = lease.exclusive
-        elif GuardRule.FENCE in lease.exclusive.values():
+            self._leased, self._replicas = lease.exclusive, replicas
+            return
+        self._replicas &= replicas
+        if GuardRule.FENCE in lease.exclusive.values():
             self._needs_reset = True
 
     def report_lost(self, lost: Iterable[Hold]) -> None:
@@ -511,7 +516,8 @@ class LeaseEnforcer:
                 has_watchdog=has_watchdog,
                 clock_lag=self._clock_lag,
             )
-        self._release.add(left, self._addresses.expected.values(), self._clock())
+        agents = self._addresses.expected.values()
+        self._release.add(left, agents, self._clock(), replicas=self._replicas)
         self._remove_addresses()
         self._release.waive_reset(left.waiver)
         self._is_release_reported = self._is_waiver_requested = False

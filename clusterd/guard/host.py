@@ -7,8 +7,10 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 
+from clusterd.host.clock import boot_time
 from clusterd.host.helpers.guard_protocol import encode, stops_object
 from clusterd.host.interpreter import module_command
+from clusterd.host.resources.disconnecting import disconnect
 from clusterd.host.resources.freezing import ProcessFreezer
 from clusterd.host.resources.killing import kill_pass
 from clusterd.host.resources.owned_objects import OwnedObjects
@@ -35,6 +37,15 @@ class LocalHost:
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL; return the instances that still had something."""
         return kill_pass(instances, self._cgroups, self._owned_objects)
+
+    def disconnect(self, instances: Collection[str], seconds: float) -> None:
+        """Shut down their sockets in that time, and send SIGTERM. Raises OSError."""
+        until, slacks = boot_time() + seconds, self._owned_objects.timer_slacks
+        disconnect(instances, self._cgroups, slacks, lambda: boot_time() < until)
+
+    def spare(self, instances: Collection[str]) -> None:
+        """Thaw these for their stops, if they are frozen. Raises OSError."""
+        self._freezer.thaw_some(instances)
 
     def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
         """Freeze all processes of these instances. Raises OSError if one may run."""

@@ -1,9 +1,11 @@
 """Decide how to stop or kill each resource when the node self-fences; no I/O.
 
 Force comes first and depends on nothing: instances of class `process` are killed at
-once, unless the stop of a dependent needs them. The teardown process then stops every
-resource through its agent. The others are killed when their time limit or deferral has
-passed, or at the latest when the teardown has ended.
+once, unless the stop of a dependent needs them, or they are replicas. One with data in
+memory is disconnected instead. The teardown process then stops every resource through
+its agent. The others are killed when their time limit or deferral has passed, or at the
+latest when the teardown has ended.
+
 The watchdog is starved while something may be left that should be gone. Without a
 watchdog, the guard resets the host itself (docs/decisions/guard-resets-its-host.md).
 """
@@ -26,6 +28,8 @@ POLL_INTERVAL = 0.02
 """Seconds between two checks for killed processes and for the end of the teardown."""
 KILL_RETRY_INTERVAL = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
+DISCONNECT_WITHIN = BOUNDS.process / 2
+"""Seconds after which a server that is not yet disconnected is killed."""
 RESET_NOTICE = 2.0
 """Seconds before a reset at which the daemon is asked to get a waiver."""
 TEARDOWN_MARGIN = 10.0
@@ -43,6 +47,12 @@ class Host(Protocol):
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL without waiting; return those that still had something."""
+
+    def disconnect(self, instances: Collection[str], seconds: float) -> None:
+        """Shut down their sockets in that time, and send SIGTERM. Raises OSError."""
+
+    def spare(self, instances: Collection[str]) -> None:
+        """Thaw these for their stops, if they are frozen. Raises OSError."""
 
     def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
         """Freeze all processes of these instances. Raises OSError if one may run."""
@@ -110,7 +120,13 @@ class SessionRelease:
         """Instances to be killed, and when that was first tried."""
         self._kill_at = 0.0
         self._spared: set[str] = set()
-        """Instances of class `stop`, or with a deferral, that are not killed yet."""
+        """Instances that are not killed yet, so that their agents can stop them."""
+        self._harmless: set[str] = set()
+        """Those of them that no successor waits for: replicas, or disconnected."""
+        self._to_spare: set[str] = set()
+        """Those that have just become harmless, and may still serve or be frozen."""
+        self._disconnected: set[str] = set()
+        self._replicas: Collection[str] = ()
         self._needed: set[str] = set()
         """Instances whose addresses the stops may still need."""
         self._is_connection_announced = False
@@ -130,10 +146,18 @@ class SessionRelease:
         """The resources with a reset rule, and the extra seconds that each has got."""
         self._has_tried_reset = False
 
-    def add(self, left: Unreleased, agents: Iterable[str], now: float) -> None:
+    def add(
+        self,
+        left: Unreleased,
+        agents: Iterable[str],
+        now: float,
+        *,
+        replicas: Collection[str] = (),
+    ) -> None:
         """Release these as well, and kill `agents`, which may yet add an address.
 
         Naming an instance again kills it again: it may have been started late.
+        `replicas` are the resources that no lease has since allowed to be promoted.
         """
         named = {n: r for n, r in left.exclusive.items() if r != GuardRule.SUSPENDED}
         known = self.unreleased
@@ -152,9 +176,12 @@ class SessionRelease:
         self._needed = {name for name in self._needed if now < self._deferred_to(name)}
         killed = {n for n, r in named.items() if r in _KILLED or rules[n] in _KILLED}
         self._spared |= {name for name in named if rules[name] == GuardRule.STOP}
+        self._replicas = replicas
+        self._harmless -= killed
         self._spared |= killed & self._needed
         killed -= self._needed
-        self._kill_soon((*(name for name in named if name in killed), *agents), now)
+        self._force([name for name in named if name in killed], now)
+        self._kill_soon(tuple(agents), now)
 
     def waive_reset(self, waiver: ResetWaiver) -> None:
         """Replace the waiver, unless that is final."""
@@ -164,8 +191,11 @@ class SessionRelease:
     def advance(self, now: float) -> None:
         """Kill, start the teardown, retry or reset, as far as each is due."""
         self._now = now
-        self._kill_soon([n for n in self._spared if now >= self._kill_time(n)], now)
+        due = sorted(each for each in self._spared if now >= self._kill_time(each))
+        self._kill_soon([each for each in due if self._has_time_limit(each)], now)
+        self._force([each for each in due if each in self._spared], now)
         self._kill(now)
+        self._spare(now)
         self._tear_down(now)
         self._update_needed(now)
         if self._spared and not self._is_stopping:
@@ -326,14 +356,49 @@ class SessionRelease:
         deferral = self._step(name).deferral
         return self._start + deferral if deferral else -_NEVER
 
-    def _kill_time(self, instance: str) -> float:
+    def _has_time_limit(self, instance: str) -> bool:
+        """Tell whether it is spared for its own stop, not only for its dependents'."""
         is_stop = self.unreleased.exclusive[instance] == GuardRule.STOP
-        return self._limit(instance) if is_stop else self._deferred_to(instance)
+        return is_stop or instance in self._harmless
+
+    def _kill_time(self, instance: str) -> float:
+        has_limit = self._has_time_limit(instance)
+        return self._limit(instance) if has_limit else self._deferred_to(instance)
+
+    def _force(self, instances: Iterable[str], now: float) -> None:
+        """Have these killed now, unless they can be made harmless."""
+        for name in instances:
+            is_replica = _resource(name) in self._replicas
+            can_wait = name not in self._killing and now < self._limit(name)
+            if can_wait and (is_replica or self._step(name).has_data_in_memory):
+                self._spared.add(name)
+                self._harmless.add(name)
+                self._to_spare.add(name)
+            else:
+                self._kill_soon([name], now)
+
+    def _spare(self, now: float) -> None:
+        """Disconnect those that may serve, and then thaw them and the replicas."""
+        names, self._to_spare = sorted(self._to_spare & self._spared), set()
+        if not names:
+            return
+        serving = {each for each in names if _resource(each) not in self._replicas}
+        try:
+            if serving := serving - self._disconnected:
+                self._host.disconnect(serving, DISCONNECT_WITHIN)
+                self._disconnected |= serving
+            self._host.spare(names)
+        except OSError as error:
+            resources = ", ".join(dict.fromkeys(map(_resource, names)))
+            self.errors.append(f"killing {resources} before its stop: {error}")
+            self._kill_soon(names, now)
+            self._kill(now)
 
     def _kill_soon(self, instances: Collection[str], now: float) -> None:
         for name in instances:
             self._killing.setdefault(name, now)
             self._spared.discard(name)
+            self._harmless.discard(name)
             self._kill_at = now
 
     def _kill(self, now: float) -> None:

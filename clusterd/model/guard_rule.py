@@ -19,7 +19,7 @@ class GuardRule(StrEnum):
     KERNEL = "kernel"
     """Remove the resource's address, at once unless its step has a `deferral`."""
     PROCESS = "process"
-    """Kill the resource, at once unless its step has a `deferral`."""
+    """Kill the resource, at once unless its step says otherwise."""
     STOP = "stop"
     """Kill it after its stop timeout. After a failed stop, reset the host."""
     FENCE = "fence"
@@ -66,3 +66,9 @@ class StopStep:
     killed, and its addresses are only cut off from the network."""
     has_prerequisites: bool = False
     """Only its stop ends it, and that may need resources that stop after it."""
+    is_replica: bool = False
+    """It is known to be unpromoted. No successor waits for it, so it is killed only if
+    its stop does not end it."""
+    has_data_in_memory: bool = False
+    """A kill would destroy data. It is disconnected from its clients instead, and saves
+    on SIGTERM; see docs/decisions/guard-spares-data.md."""

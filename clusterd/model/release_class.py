@@ -5,7 +5,7 @@ widespread agents cannot declare one, so this module declares it for them. A
 declaration is a lower bound: evidence from the node can only make it more cautious.
 """
 
-from clusterd.model.agent import AgentName
+from clusterd.model.agent import REDIS, AgentName
 from clusterd.model.resource import Primitive, Release
 
 _CAUTION = (Release.KERNEL, Release.PROCESS, Release.STOP, Release.FENCE)
@@ -61,6 +61,14 @@ def stops_only_processes(agent: AgentName) -> bool:
     That holds only where the node's evidence is class `process`.
     """
     return agent.standard == "systemd" or agent.type == "pgsqlms"
+
+
+def has_data_in_memory(primitive: Primitive | None) -> bool:
+    """Tell whether a kill loses writes that its server saves on SIGTERM.
+
+    Such a server has no effect on others except through its sockets.
+    """
+    return primitive is not None and primitive.agent == REDIS
 
 
 def _built_in(agent: AgentName) -> Release | None:

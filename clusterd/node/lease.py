@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.membership.renewals import Renewals
+from clusterd.model.activity import is_known_unpromoted
 from clusterd.model.exclusive import asks_to_stop
 from clusterd.model.format_changes import ORDERED_RELEASE_FORMAT
 from clusterd.model.guard_rule import GuardRule, ResetWaiver, StopStep
@@ -15,7 +16,9 @@ from clusterd.model.names import (
     history_name,
     instance_name,
 )
+from clusterd.model.promotion import has_one_primary
 from clusterd.model.protection import Protection
+from clusterd.model.release_class import has_data_in_memory
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan, stops_before_any
@@ -70,11 +73,31 @@ def stops_on(
             is_coming = any(e.operation in LEASED_ACTIONS for e in history.pending)
             if rule is not GuardRule.UNKNOWN and not is_coming:
                 steps[name] = _deferred(steps[name], history.protection)
+        steps[name] = replace(
+            steps[name],
+            is_replica=rule is GuardRule.PROCESS and _is_replica(state, name, history),
+            has_data_in_memory=has_data_in_memory(state.configuration.primitive(name)),
+        )
         if name in required and stops_before_any(state.configuration, name, rules):
             steps[name] = replace(steps[name], has_prerequisites=True)
         if resets and (reset := reset_rule_on(state, node, name, rule)):
             steps[name] = replace(steps[name], reset=reset)
     return steps
+
+
+def _is_replica(
+    state: Replicated, name: ResourceName, history: NodeHistory | None
+) -> bool:
+    """Tell whether this is an unpromoted instance, of which any number may run."""
+    top = state.configuration.top_of(name)
+    return (
+        isinstance(top, Clone)
+        and has_one_primary(top)
+        and not top.copies
+        and history is not None
+        and is_known_unpromoted(history)
+        and not any(each.operation in LEASED_ACTIONS for each in history.pending)
+    )
 
 
 def _as_recorded(step: StopStep, protection: Protection) -> StopStep:

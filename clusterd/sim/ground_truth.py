@@ -46,9 +46,11 @@ class GroundTruth:
         both = (name, promoted_role(name))
         self._frozen.update((each, node) for each in both if self.is_active(each, node))
 
-    def thaw(self, node: NodeName) -> None:
-        """Let the frozen resources of a node reappear."""
+    def thaw(self, node: NodeName, only: ResourceName | None = None) -> None:
+        """Let a node's frozen resources reappear, or one with its promoted role."""
         names = sorted(name for name, each in self._frozen if each == node)
+        if only is not None:
+            names = [each for each in names if each in (only, promoted_role(only))]
         self._frozen.difference_update((name, node) for name in names)
         for name in names:
             for listener in self._listeners:

@@ -134,6 +134,16 @@ class SimulatedHost:
         """Send SIGKILL; return the instances that still had something."""
         return [e for e in instances if self._kill(history_name(InstanceName(e)))]
 
+    def disconnect(self, instances: Collection[str], seconds: float) -> None:
+        """Raise OSError: the simulated resources have no sockets."""
+        del instances, seconds
+        raise OSError("sockets are not simulated")
+
+    def spare(self, instances: Collection[str]) -> None:
+        """Thaw these for their stops, if they are frozen."""
+        for name in dict.fromkeys(history_name(InstanceName(e)) for e in instances):
+            self._host.truth.thaw(self._host.node, name)
+
     def freeze(self, instances: Collection[str], has_time: Callable[[], bool]) -> None:
         """Freeze the known processes of these instances. Raises OSError."""
         host = self._host

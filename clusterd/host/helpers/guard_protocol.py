@@ -239,6 +239,7 @@ def stops_object(stops: Mapping[str, StopStep]) -> JsonObject:
 def _step_fields(step: StopStep) -> list[object]:
     """Return the fields of a step, without the optional ones that are unset."""
     optional = [step.reset, step.deferral, step.has_prerequisites]
+    optional += [step.is_replica, step.has_data_in_memory]
     while optional and not optional[-1]:
         optional.pop()
     return [step.level, step.stop_timeout, step.demote_timeout, step.within, *optional]
@@ -261,6 +262,8 @@ def parse_stops(found: object) -> dict[str, StopStep]:
             reset=_parse_choice(rest[0] if rest else "", ResetRule.NEVER),
             deferral=_parse_seconds(rest[1] if rest[1:] else 0.0, "stops"),
             has_prerequisites=rest[2:3] == [True],
+            is_replica=rest[3:4] == [True],
+            has_data_in_memory=rest[4:5] == [True],
         )
         for name, (level, stop, demote, within, *rest) in found.items()
     }

@@ -54,10 +54,16 @@ class ProcessFreezer:
     def thaw(self) -> None:
         """Let the frozen processes run again. Raises OSError."""
         for group in self._groups:
-            with contextlib.suppress(FileNotFoundError):  # Its processes have exited.
-                (group / FROZEN / "cgroup.freeze").write_bytes(b"0")
+            _thaw_cgroup(group)
         for unit in self._blocked:
             unit.unblock()
+
+    def thaw_some(self, instances: Collection[str]) -> None:
+        """Let these run while the others stay frozen. Raises OSError."""
+        if self._cgroups is None:
+            return
+        for instance in instances:
+            _thaw_cgroup(self._cgroups / file_name(instance))
 
     def tidy(self) -> None:
         """Move the thawed processes back; one that stays in the child is harmless."""
@@ -108,6 +114,11 @@ def _freeze_cgroup(group: Path, has_time: Callable[[], bool]) -> None:
     while _move_processes(group, child):  # Those not yet moved may fork.
         if not has_time():
             raise OSError(f"the processes in {group} were not frozen in time")
+
+
+def _thaw_cgroup(group: Path) -> None:
+    with contextlib.suppress(FileNotFoundError):  # It has no frozen process.
+        (group / FROZEN / "cgroup.freeze").write_bytes(b"0")
 
 
 def _move_processes(source: Path, target: Path) -> bool:

@@ -43,6 +43,7 @@ class FakeKernel:
     """Stop records, by resource."""
     teardown: Mapping[str, object] | None = None
     frozen: set[str] = field(default_factory=set)
+    can_disconnect: bool = True
     can_freeze: bool = True
     forcible: set[str] = field(default_factory=set)
     starved_for: tuple[list[str], bool] | None = None
@@ -127,6 +128,15 @@ class FakeKernel:
         doomed = tuple(instances)
         self.log += [f"kill {each}" for each in doomed]
         return tuple(each for each in doomed if each in self.unkillable)
+
+    def disconnect(self, instances, seconds):
+        if not self.can_disconnect:
+            raise OSError(1, "Operation not permitted")
+        self.log += [f"disconnect {each}" for each in sorted(instances)]
+
+    def spare(self, instances):
+        self.log += [f"thaw {each}" for each in instances if each in self.frozen]
+        self.frozen.difference_update(instances)
 
     def freeze(self, instances, has_time):
         if not self.can_freeze or not has_time():

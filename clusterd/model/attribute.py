@@ -72,6 +72,12 @@ class NodeAttribute:
         word, _, resource = self.author.partition(" ")
         return resource if word == "agent" else ""
 
+    @property
+    def is_agent_memory(self) -> bool:
+        """Whether this is a lasting fact about its writer; see `ocf.memory`."""
+        is_named = self.name.startswith(f"memory-{self.writer}-")
+        return self.kind is AttributeKind.CLUSTER and bool(self.writer) and is_named
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AttributeChange:

@@ -239,3 +239,10 @@ UNRESOLVED_NAMES_FORMAT = 6
 error."""
 
 # Format 7, version 0.7.0.
+
+LEASED_CLONES_FORMAT = 7
+"""A clone of two RabbitMQ members stops without quorum. Before, both sides of a
+partition kept serving."""
+AGENT_MEMORY_FORMAT = 7
+"""What an agent has the cluster remember is deleted with its resource, and restored
+from a backup. Before, it is a cluster attribute like any other."""

@@ -7,6 +7,7 @@ from bisect import bisect_left, bisect_right
 from dataclasses import replace
 
 from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribute
+from clusterd.model.format_changes import AGENT_MEMORY_FORMAT
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.score import INFINITY
@@ -123,9 +124,10 @@ def drop_unconfigured_needs(state: Replicated) -> Replicated:
 
 
 def drop_abandoned_attributes(state: Replicated) -> Replicated:
-    """Drop the transient attributes of agents whose resource is removed and stopped.
+    """Drop the attributes of agents whose resource is removed and stopped.
 
-    A value that a rule or another agent may read stays until the session ends.
+    A transient value that a rule or another agent may read stays until the session
+    ends. Of the lasting ones, only the agent's memory goes.
     """
     kept = tuple(e for e in state.status.attributes if not _is_abandoned(state, e))
     if len(kept) == len(state.status.attributes):
@@ -135,6 +137,8 @@ def drop_abandoned_attributes(state: Replicated) -> Replicated:
 
 def _is_abandoned(state: Replicated, attribute: NodeAttribute) -> bool:
     writer = ResourceName(attribute.writer)
+    if attribute.is_agent_memory and state.format >= AGENT_MEMORY_FORMAT:
+        return state.configuration.top_of(writer) is None
     if not writer or not attribute.kind.ends_with_session:
         return False
     is_unread = (

@@ -11,7 +11,10 @@ from dataclasses import dataclass, field, replace
 from clusterd.model.attribute import AttributeKind, NodeAttribute
 from clusterd.model.balancer_state import BalancerState
 from clusterd.model.configuration import Configuration
-from clusterd.model.format_changes import RESTORE_KEEPS_SCORES_FORMAT
+from clusterd.model.format_changes import (
+    AGENT_MEMORY_FORMAT,
+    RESTORE_KEEPS_SCORES_FORMAT,
+)
 from clusterd.model.held_settings import setting_holds, with_holds
 from clusterd.model.membership import Member
 from clusterd.model.names import ResourceName
@@ -256,6 +259,7 @@ def _restored_attributes(
         for each in saved.status.attributes
         if not each.kind.is_per_node or each.node in nodes
         if each not in stale
+        or (each.is_agent_memory and state.format >= AGENT_MEMORY_FORMAT)
     )
     kept = (
         each

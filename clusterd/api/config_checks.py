@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from clusterd.api.leased_clones import with_leases
 from clusterd.api.member_names import Renames, remaining_mentions, rename_nodes
 from clusterd.config.diagnostic import Code, Severity
 from clusterd.config.ignored_settings import ignored_settings
@@ -303,6 +304,12 @@ def with_live_clones(loaded: Loaded, text: str, file: str, state: Replicated) ->
             " attribute"
             for name in kept
         )
+    expanded, unleased = with_leases(expanded, state)
+    messages += (
+        f"the two members of `{name}` both keep serving in a partition until you stop"
+        " it and start it again"
+        for name in unleased
+    )
     return _warn(replace(loaded, configuration=expanded), messages, text, file)
 
 

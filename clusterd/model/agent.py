@@ -88,6 +88,7 @@ class AgentName:
 
 SCRIPT = AgentName("ocf", "clusterd", "Script")
 POSTGRESQL = AgentName("ocf", "clusterd", "PostgreSQL")
+RABBITMQ = AgentName("ocf", "clusterd", "RabbitMQ")
 REDIS = AgentName("ocf", "clusterd", "Redis")
 VIP = AgentName("ocf", "clusterd", "VIP")
 ALERT = AgentName("ocf", "clusterd", "Alert")

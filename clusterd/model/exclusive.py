@@ -78,15 +78,15 @@ def _lease_loss_policy(
 
     Anonymous clone instances are not exclusive, because they never fail over. The
     exceptions are promotable clones (an instance may still be promoted), clones limited
-    to one instance, and named instances (each has its own identity, such as an
-    address).
+    to one instance, named instances (each has its own identity, such as an address),
+    and clones that need the lease to decide a partition.
     """
     top, primitive = configuration.top_of(name), configuration.primitive(name)
     # Removed, or from before the clone had named instances.
     if top is None or primitive is None:
         return ORPHAN_POLICY
     if isinstance(top, Clone) and not (
-        top.promotable or top.maximum == 1 or top.copies
+        top.promotable or top.maximum == 1 or top.copies or top.needs_lease
     ):
         return None
     if isinstance(top, Primitive) and top.agent.is_fence:

@@ -257,6 +257,9 @@ class Clone:
     """With the next two: how an instance is made a replica again (log format 4)."""
     rejoin_if: str | None = None
     rejoin_timeout: float | None = None
+    needs_lease: bool = False
+    """Its instances would diverge in a partition, so they stop without quorum like an
+    exclusive resource; see `api.leased_clones` (log format 7)."""
 
     @property
     def lacks_named_instances(self) -> bool:

@@ -2,6 +2,7 @@
 
     publish HOST QUEUE TYPE COUNT SECONDS   prints the numbers that were confirmed
     consume HOST QUEUE                      prints the numbers in the queue
+    read HOST QUEUE                         prints them, and leaves them there
 
 It logs in as `app`. `publish` ends at the first error, or after SECONDS.
 """
@@ -25,6 +26,11 @@ def main(action, host, queue, kind="", count=0, seconds=120):
         for number in range(int(count)):
             channel.basic_publish("", queue, str(number), persistent, mandatory=True)
             print(number, flush=True)  # noqa: T201  # The result.
+    elif action == "read":
+        for _, _, body in channel.consume(queue, inactivity_timeout=3):
+            if body is None:
+                break
+            print(body.decode())  # noqa: T201  # The result.
     else:
         while body := channel.basic_get(queue, auto_ack=True)[2]:
             print(body.decode())  # noqa: T201  # The result.

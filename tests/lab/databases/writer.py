@@ -1,6 +1,6 @@
 """Write increasing numbers, and print the time of each acknowledgement with its number.
 
-usage: writer.py postgresql|mysql|redis HOST
+usage: writer.py postgresql|mysql|redis|amqp HOST
 
 It speaks the wire protocols itself, so that no library retries or buffers a write.
 """
@@ -88,8 +88,51 @@ class Redis:
             raise ConnectionError(answer)
 
 
+class Amqp:
+    """Publishes persistent messages to the queue `t`, and waits for each confirm."""
+
+    port = 5672
+
+    def __init__(self, stream):
+        self._stream = stream
+        login = b"\0app\0CHANGE-ME"
+        login = struct.pack("!I", len(login)) + login
+        stream.write(b"AMQP\0\0\x09\x01")
+        self._expect(10, 10)
+        self._method(0, 10, 11, b"\0\0\0\0\x05PLAIN" + login + b"\x05en_US")
+        self._expect(10, 30)
+        self._method(0, 10, 31, struct.pack("!HIH", 1, 131072, 0))
+        self._method(0, 10, 40, b"\x01/\0\0")
+        self._expect(10, 41)
+        for kind in (20, 85):  # Open a channel, and turn on its confirms.
+            self._method(1, kind, 10, b"\0")
+            self._expect(kind, 11)
+
+    def write(self, number):
+        body = b"%d" % number
+        self._method(1, 60, 40, b"\0\0\0\x01t\x01")
+        self._frame(2, 1, struct.pack("!HHQHB", 60, 0, len(body), 0x1000, 2))
+        self._frame(3, 1, body)
+        self._expect(60, 80)
+
+    def _method(self, channel, kind, method, arguments):
+        self._frame(1, channel, struct.pack("!HH", kind, method) + arguments)
+
+    def _frame(self, kind, channel, payload):
+        header = struct.pack("!BHI", kind, channel, len(payload))
+        self._stream.write(header + payload + b"\xce")
+
+    def _expect(self, kind, method):
+        self._stream.flush()
+        *_, size = struct.unpack("!BHI", _read(self._stream, 7))
+        payload = _read(self._stream, size + 1)
+        if not payload.startswith(struct.pack("!HH", kind, method)):
+            raise ConnectionError(payload)
+
+
 def main(protocol, host):
-    kind = {"postgresql": PostgreSql, "mysql": MySql, "redis": Redis}[protocol]
+    kinds = {"postgresql": PostgreSql, "mysql": MySql, "redis": Redis, "amqp": Amqp}
+    kind = kinds[protocol]
     numbers, end = itertools.count(1), time.monotonic() + LIFETIME
     while time.monotonic() < end:
         try:

@@ -171,6 +171,10 @@ class Site:
         self._since, self._manual = max(writes.values()), 0
         return result
 
+    def seconds_served(self, since):
+        """Count the seconds since a time in which a write was acknowledged."""
+        return len({int(at - since) for at in self._writes(since).values()})
+
     def stored(self, address=VIP):
         """Return the numbers that the server at an address has."""
         read = self.kind.read.replace(VIP, address)
@@ -240,7 +244,8 @@ class Site:
 def empty_site(directory, kind, manager, package=None, *, can_hang=False):
     """Boot the hosts with this checkout or a `package`; nothing is set up yet.
 
-    With `can_hang`, PostgreSQL's disk has a file system that a fault can freeze.
+    With `can_hang`, each host has a file system /lab/pg/HOST that a fault can freeze.
+    PostgreSQL's data is always there.
     """
     packages = [*kind.packages, *manager.packages]
     is_postgresql = kind.protocol == "postgresql"
@@ -249,7 +254,7 @@ def empty_site(directory, kind, manager, package=None, *, can_hang=False):
         if package is not None:
             use_package(rack, package)
         # PostgreSQL gets a file system of its own, which a fault can fill.
-        for host in rack.hosts if is_postgresql else ():
+        for host in rack.hosts if is_postgresql or can_hang else ():
             (disk := rack.shared / "pg" / host.name).mkdir(parents=True)
             call(
                 *rack.on_switch, "mount", "-t", "tmpfs", "-o", "size=1500m", "pg", disk

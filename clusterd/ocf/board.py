@@ -46,9 +46,14 @@ class Board:
         A failure is only logged: the cluster clears the attributes of a lost node.
         """
         try:
-            require_tool("attrd_updater", "-n", self._name, "-D")
+            self.delete()
         except Failed as error:
             log_warning(str(error))
+            remove(self._path)
+
+    def delete(self) -> None:
+        """Delete this node's value. Raises Failed, and `told` then still has it."""
+        require_tool("attrd_updater", "-n", self._name, "-D")
         remove(self._path)
 
     def read(self) -> dict[str, str]:

@@ -63,9 +63,9 @@ def find_io_outage(
 
 def _test_io(directory: str, *, writes: bool) -> str:
     """Return the error number, which is 0 on success, and what was tried last."""
-    verb = "read"
+    verb, flags = "read", 0
     try:
-        os.statvfs(directory)  # Unlike a directory, this is not cached.
+        flags = os.statvfs(directory).f_flag  # Unlike a directory, this is not cached.
         with os.scandir(directory) as entries:
             next(entries, None)
         if writes:
@@ -74,5 +74,7 @@ def _test_io(directory: str, *, writes: bool) -> str:
             os.write(file, b"\0")
             os.fsync(file)
     except OSError as error:
-        return f"{error.errno} {verb}"
+        # A read-only export or subvolume refuses writes on a writable mount.
+        if error.errno != errno.EROFS or flags & os.ST_RDONLY:
+            return f"{error.errno} {verb}"
     return f"0 {verb}"

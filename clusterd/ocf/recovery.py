@@ -89,7 +89,7 @@ class Recovery:
             self._certain.bad(outage.why, allowed=self._failures)
         else:
             self._certain.clear()
-        if not self.has_failed:
+        if not (outage.is_certain and self.has_failed):
             self._publish(_UNFIT)
             return NOT_SERVING + outage.why if isinstance(fault, Failed) else str(fault)
         try:
@@ -111,8 +111,8 @@ class Recovery:
         """
         self._outages.clear()
         self._certain.clear()
-        if self._board is not None and not self._board.told.startswith(_ENDED):
-            self._publish("")
+        if self._board is not None and self._board.told == _UNFIT:
+            self._board.withdraw()
 
     def _has_successor(self, nodes: "Collection[str]") -> bool:
         faults = self._board.read() if nodes and self._board is not None else {}
@@ -147,6 +147,6 @@ class Recovery:
             if word:
                 self._board.tell(word)
             elif self._board.told:
-                self._board.withdraw()
+                self._board.delete()
         except Failed as error:  # The next check tries again.
             log_warning(str(error))

@@ -113,3 +113,16 @@ def test_server_keeps_running_if_the_cluster_cannot_be_asked(site):
     results = [site.check("n1", HUNG) for _ in range(3)]
 
     assert results[-1].startswith(f"{NOT_SERVING}it hangs; it keeps running")
+
+
+def test_fault_that_could_not_be_withdrawn_is_withdrawn_later(site):
+    site.check("n1", SLOW)
+    tool = site.folder / "tools" / "attrd_updater"
+    working = tool.read_text()
+    tool.write_text("#!/bin/sh\nexit 102\n")
+    site.on("n1").passed()
+
+    tool.write_text(working)
+    site.on("n1").passed()
+
+    assert site.cluster.told("fault-db") == {}

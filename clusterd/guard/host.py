@@ -39,7 +39,7 @@ class LocalHost:
         return kill_pass(instances, self._cgroups, self._owned_objects)
 
     def disconnect(self, instances: Collection[str], seconds: float) -> None:
-        """Shut down their sockets in that time, and send SIGTERM. Raises OSError."""
+        """Suspend these, close their sockets, and send SIGTERM. Raises OSError."""
         until, slacks = boot_time() + seconds, self._owned_objects.timer_slacks
         disconnect(instances, self._cgroups, slacks, lambda: boot_time() < until)
 

@@ -12,6 +12,7 @@ watchdog, the guard resets the host itself (docs/decisions/guard-resets-its-host
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Protocol
 
 from clusterd.model.guard_rule import (
@@ -28,8 +29,10 @@ POLL_INTERVAL = 0.02
 """Seconds between two checks for killed processes and for the end of the teardown."""
 KILL_RETRY_INTERVAL = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
-DISCONNECT_WITHIN = BOUNDS.process / 2
-"""Seconds after which a server that is not yet disconnected is killed."""
+DISCONNECT_WITHIN = 1.0
+"""Seconds for which the guard may be busy with the sockets of suspended servers."""
+REPLICA_STOP_MAX = 10.0
+"""Seconds for the stop of a replica whose data is on disk. The node waits for it."""
 RESET_NOTICE = 2.0
 """Seconds before a reset at which the daemon is asked to get a waiver."""
 TEARDOWN_MARGIN = 10.0
@@ -49,7 +52,7 @@ class Host(Protocol):
         """Send SIGKILL without waiting; return those that still had something."""
 
     def disconnect(self, instances: Collection[str], seconds: float) -> None:
-        """Shut down their sockets in that time, and send SIGTERM. Raises OSError."""
+        """Suspend these, close their sockets, and send SIGTERM. Raises OSError."""
 
     def spare(self, instances: Collection[str]) -> None:
         """Thaw these for their stops, if they are frozen. Raises OSError."""
@@ -362,8 +365,12 @@ class SessionRelease:
         return is_stop or instance in self._harmless
 
     def _kill_time(self, instance: str) -> float:
-        has_limit = self._has_time_limit(instance)
-        return self._limit(instance) if has_limit else self._deferred_to(instance)
+        if not self._has_time_limit(instance):
+            return self._deferred_to(instance)
+        step = self._step(instance)
+        if instance in self._harmless and not step.has_data_in_memory:
+            return min(self._limit(instance), self._start + REPLICA_STOP_MAX)
+        return self._limit(instance)
 
     def _force(self, instances: Iterable[str], now: float) -> None:
         """Have these killed now, unless they can be made harmless."""
@@ -382,14 +389,27 @@ class SessionRelease:
         names, self._to_spare = sorted(self._to_spare & self._spared), set()
         if not names:
             return
-        serving = {each for each in names if _resource(each) not in self._replicas}
+        serving = [
+            each
+            for each in names
+            if _resource(each) not in self._replicas and each not in self._disconnected
+        ]
+        disconnect = partial(self._host.disconnect, seconds=DISCONNECT_WITHIN)
+        self._call_or_kill(disconnect, serving, now)
+        self._disconnected |= self._spared.intersection(serving)
+        self._call_or_kill(self._host.spare, self._spared.intersection(names), now)
+
+    def _call_or_kill(
+        self,
+        call: Callable[[Collection[str]], None],
+        names: Collection[str],
+        now: float,
+    ) -> None:
         try:
-            if serving := serving - self._disconnected:
-                self._host.disconnect(serving, DISCONNECT_WITHIN)
-                self._disconnected |= serving
-            self._host.spare(names)
+            if names:
+                call(names)
         except OSError as error:
-            resources = ", ".join(dict.fromkeys(map(_resource, names)))
+            resources = ", ".join(sorted(set(map(_resource, names))))
             self.errors.append(f"killing {resources} before its stop: {error}")
             self._kill_soon(names, now)
             self._kill(now)
@@ -450,7 +470,7 @@ class SessionRelease:
     def _teardown_step(self, name: str) -> StopStep:
         """Put class `process` last in its level, so that the others get the CPU.
 
-        It has been killed, and no successor waits for its stop. Half of its timeout
+        It serves nobody, and no successor waits for its stop. Half of its timeout
         remains before a resource that it depends on must begin to stop.
         """
         step = self._step(name)

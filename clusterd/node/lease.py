@@ -104,6 +104,8 @@ def _as_recorded(step: StopStep, protection: Protection) -> StopStep:
     """Fit a step into the recorded limit, which lags behind a raised timeout."""
     within = protection.stop_within
     own = step.stop_timeout + step.demote_timeout
+    if protection.release is Release.PROCESS:  # No successor waits for its stop.
+        return replace(step, within=max(within, step.within))
     if protection.release is not Release.STOP or own <= within:
         return replace(step, within=within)
     share = within / own

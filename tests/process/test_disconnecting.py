@@ -3,9 +3,9 @@
 import contextlib
 import os
 import shutil
-import signal
 import socket
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -28,6 +28,7 @@ def redis(directory, instance, slacks):
     port = reserve_port()
     argv = ["redis-server", "--port", str(port), "--bind", "127.0.0.1"]
     argv += ["--unixsocket", "s", "--logfile", "log", "--save", "3600 1000"]
+    argv += ["--enable-debug-command", "yes"]
     with slacks.inherited_by_children(instance):  # Redis overwrites its environment.
         server = subprocess.Popen(argv, cwd=directory)
     with server:
@@ -46,6 +47,10 @@ def write(client, key):
     return False
 
 
+def _waits_in(server):
+    return Path(f"/proc/{server.pid}/wchan").read_text()
+
+
 def test_server_answers_nobody_and_saves(tmp_path):
     name, slacks = f"db-{os.getpid()}", OwnedObjects(tmp_path).timer_slacks
     with (
@@ -57,18 +62,18 @@ def test_server_answers_nobody_and_saves(tmp_path):
         contextlib.chdir(tmp_path),
     ):
         assert write(client, b"acknowledged")
-        server.send_signal(signal.SIGSTOP)  # So that it cannot just exit.
+        client.sendall(b"DEBUG SLEEP 2\r\n")  # So that it cannot just exit.
+        wait_until("the sleep", lambda: "nanosleep" in _waits_in(server))
         waiting.settimeout(10)
         waiting.connect("a/s")
 
         disconnect([name], None, slacks, lambda: True)
 
-        assert not write(client, b"late")
+        assert client.recv(100) == b""
         assert not write(waiting, b"late")
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(address, 10)
         assert write(other, b"unaffected")
-        server.send_signal(signal.SIGCONT)
         assert server.wait(30) == 0
         assert b"acknowledged" in (tmp_path / "a/dump.rdb").read_bytes()
 

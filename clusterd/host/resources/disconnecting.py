@@ -1,7 +1,8 @@
 """End a server's service at once, but let it save its data. Never sleeps.
 
-Its sockets are shut down from outside, so that it can neither accept a client nor
-answer one. SIGTERM then makes it save and exit.
+SIGSTOP ends the service as promptly as a kill. The sockets are then shut down from
+outside, so that it can neither accept a client nor answer one when it continues, and
+SIGTERM makes it save and exit.
 
 Sources: pidfd_getfd(2), shutdown(2).
 """
@@ -12,6 +13,7 @@ import os
 import signal
 import socket
 from collections.abc import Callable, Collection
+from itertools import chain, product
 from pathlib import Path
 
 from clusterd.host import procfs
@@ -34,29 +36,39 @@ def disconnect(
     """
     owners = ProcessOwners(instances, timer_slacks)
     groups = [cgroups / file_name(each) for each in instances] if cgroups else []
-    members = {pid for each in groups for pid in cgroup_members(each)}
-    for pid in procfs.pids():
-        if pid == os.getpid() or not (pid in members or owners.instance_of(pid)):
-            continue
-        with contextlib.suppress(ProcessLookupError, FileNotFoundError):
-            pidfd = os.pidfd_open(pid)
-            try:
-                signal.pidfd_send_signal(pidfd, signal.SIGTERM)
-                _shut_down_all(pid, pidfd, has_time)
-                # A listener may have accepted a client during the first pass.
-                _shut_down_all(pid, pidfd, has_time)
-            finally:
-                os.close(pidfd)
+    found = chain(
+        (pid for each in groups for pid in cgroup_members(each)),
+        filter(owners.instance_of, procfs.pids()),
+    )
+    with contextlib.ExitStack() as stack:
+        pidfds: dict[int, int] = {}
+        for pid in (e for e in found if e != os.getpid() and e not in pidfds):
+            with contextlib.suppress(ProcessLookupError):
+                pidfds[pid] = os.pidfd_open(pid)
+                stack.callback(os.close, pidfds[pid])
+                signal.pidfd_send_signal(pidfds[pid], signal.SIGSTOP)
+        done: set[str] = set()  # A forked child has the same sockets.
+        # Twice, because a system call that accepts a client may have been under way.
+        for pid, pidfd in (*pidfds.items(), *pidfds.items()):
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+                _shut_down_all(pid, pidfd, done, has_time)
+        for number, pidfd in product((signal.SIGTERM, signal.SIGCONT), pidfds.values()):
+            with contextlib.suppress(ProcessLookupError):
+                signal.pidfd_send_signal(pidfd, number)
 
 
-def _shut_down_all(pid: int, pidfd: int, has_time: Callable[[], bool]) -> None:
+def _shut_down_all(
+    pid: int, pidfd: int, done: set[str], has_time: Callable[[], bool]
+) -> None:
     for number in os.listdir(f"/proc/{pid}/fd"):  # noqa: PTH208  # For each client.
         if not has_time():
             raise OSError(f"process {pid} was not disconnected in time")
         try:
             # Closing the copy of a file's descriptor could wait for its disk.
-            if os.readlink(f"/proc/{pid}/fd/{number}").startswith("socket:"):  # noqa: PTH115  # As above.
+            target = os.readlink(f"/proc/{pid}/fd/{number}")  # noqa: PTH115  # As above.
+            if target.startswith("socket:") and target not in done:
                 _shut_down(pidfd_getfd(pidfd, int(number)))
+                done.add(target)
         except OSError as error:
             if error.errno not in (errno.ENOENT, errno.EBADF, errno.ENOTSOCK):
                 raise  # With those, the process has closed it meanwhile.

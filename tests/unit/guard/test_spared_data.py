@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.guard.release import POLL_INTERVAL
+from clusterd.guard.release import POLL_INTERVAL, REPLICA_STOP_MAX
 from clusterd.host.helpers.guard_protocol import (
     Lease,
     parse_stops,
@@ -72,6 +72,28 @@ def test_server_that_cannot_be_disconnected_is_killed_at_once():
     kernel, _ = lease_ended(IN_MEMORY, FakeKernel(can_disconnect=False))
 
     assert actions(kernel) == ["kill", "teardown"]
+
+
+def test_failed_disconnection_does_not_end_another_replica():
+    kernel = FakeKernel(can_disconnect=False, records={"db": 1, "other": 1})
+    enforcer = make_enforcer(kernel)
+    stops = {"db": IN_MEMORY, "other": REPLICA}
+    rules = dict.fromkeys(stops, "process")
+    enforcer.handle(Lease(until=101.0, session=1, exclusive=rules, stops=stops))
+
+    after(1.0, kernel, enforcer)
+
+    assert [each for each in kernel.log if each.startswith("kill")] == ["kill db"]
+
+
+@pytest.mark.parametrize("has_data_in_memory", [False, True])
+def test_only_data_in_memory_delays_the_release_for_long(has_data_in_memory):
+    step = replace(REPLICA, within=100.0, has_data_in_memory=has_data_in_memory)
+    kernel, enforcer = lease_ended(step)
+
+    after(REPLICA_STOP_MAX + 1.1, kernel, enforcer)
+
+    assert ("kill" in actions(kernel)) is not has_data_in_memory
 
 
 def test_frozen_primary_is_thawed_only_after_it_is_disconnected():

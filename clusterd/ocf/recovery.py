@@ -114,6 +114,11 @@ class Recovery:
         if self._board is not None and self._board.told == _UNFIT:
             self._board.withdraw()
 
+    def unfit_peers(self) -> list[str]:
+        """Return the other nodes whose servers report a fault. Raises Failed."""
+        faults = self._board.read() if self._board is not None else {}
+        return [each for each in faults if each != self._node]
+
     def _has_successor(self, nodes: "Collection[str]") -> bool:
         faults = self._board.read() if nodes and self._board is not None else {}
         return any(each != self._node and each not in faults for each in nodes)

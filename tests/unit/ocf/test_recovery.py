@@ -81,6 +81,12 @@ def test_peer_that_could_not_take_over_is_no_successor(site):
     assert site.check("n1", HUNG, ["n2"]) == "ended"
 
 
+def test_only_other_nodes_are_unfit_peers(site):
+    site.on("n2").passed(is_fit=False)
+
+    assert [site.on(each).unfit_peers() for each in ("n1", "n2")] == [["n2"], []]
+
+
 def test_second_server_is_ended_only_when_the_first_is_back(site):
     results = [site.check(node, HUNG) for _ in range(2) for node in ("n1", "n2")]
     assert results[2] == "ended"

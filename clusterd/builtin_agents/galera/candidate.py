@@ -3,10 +3,9 @@
 Each member publishes its state in a transient node attribute. The last one to report
 runs the election and gives the winner a promotion score.
 
-A second attribute, which agents before 0.6.0 neither set nor read, has the details
-`history`, `ports`, `uuid` (of a running server), `name` (in hex, the cluster name that
-it was started with) and `fault`. That is `own` or `shared` while the server cannot
-commit, depending on whether its replacement would help.
+A second attribute has the details `history`, `ports`, `uuid` (of a running server),
+`name` (in hex, the cluster name that it was started with), `writer` (its clients made
+the latest commits) and `waits` (a local obstacle keeps it from joining).
 
 A waiting member lists in `needs` the ports on which it must receive a state transfer.
 Each serving member tests them, and lists in `blocked` those that it cannot reach.
@@ -19,6 +18,8 @@ from clusterd.builtin_agents.galera.election import (
     BOOTSTRAPPING,
     EMPTY,
     KEEP_ONE,
+    LOST_MAJORITY,
+    NON_PRIMARY,
     PARTIAL,
     SERVING,
     STANDALONE,
@@ -28,7 +29,6 @@ from clusterd.builtin_agents.galera.election import (
 )
 from clusterd.builtin_agents.galera.history import (
     Bootstrap,
-    add_nodes,
     describe_divergence,
     extend,
     format_history,
@@ -42,7 +42,9 @@ from clusterd.ocf.connection import is_answered
 from clusterd.ocf.faults import IN_PROGRESS, Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.members import Member, this_member
+from clusterd.ocf.memory import Memory
 from clusterd.ocf.promotion import clear_promotion_score, set_promotion_score
+from clusterd.ocf.recovery import Outage
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
@@ -70,7 +72,10 @@ class Report:
         self.history = parse_history(fields.get("history"))
         self.uuid = fields.get("uuid", "")
         self.cluster_name = _decode(fields.get("name", ""))
-        self.fault = fields.get("fault", "")
+        # COMPAT(0.6.0): that agent has its faults here, and not where `Recovery` does.
+        self.has_fault = "fault" in fields
+        self.is_writer = "writer" in fields
+        self.is_waiting = "waits" in fields
         self.ports = _parse_ports(fields.get("ports", ""))
         self.needs = _parse_ports(fields.get("needs", ""))
         tested = (each.partition(":") for each in fields.get("blocked", "").split("/"))
@@ -143,35 +148,42 @@ class Candidate:
         """Return the other members that say that they serve."""
         return self._serving(self._read())
 
-    def has_healthy_peer(self) -> bool:
-        """Return whether another member could take over this server's clients."""
-        return any(e.fault != "own" and e.is_serving for e in self.serving_peers())
+    def successors(self) -> list[str]:
+        """Return the other members whose servers could take this one's clients."""
+        peers = self.serving_peers()
+        return [e.member.name for e in peers if not e.has_fault and e.is_serving]
+
+    def explain_lost_majority(self) -> Outage:
+        """Describe a server outside the primary component. Raises Failed.
+
+        The outage is certain only if Galera will not end it, and a stop would help: the
+        clients could use another member, or a new election could succeed.
+        """
+        reports = self._read()
+        if self._serving(reports):
+            return Outage(LOST_MAJORITY, is_certain=True)
+        others = [e for e in self._members if e.name != self.local_member.name]
+        if missing := ", ".join(e.name for e in others if e.name not in reports):
+            return Outage(
+                f"{LOST_MAJORITY}; waiting for {missing}. If {missing} will not return,"
+                f" remove {missing} from parameter `members`; data that only {missing}"
+                " had is then lost"
+            )
+        peers = [reports[each.name] for each in others]
+        if all(each.state == NON_PRIMARY for each in peers):
+            cut_off = ", ".join(
+                f"{each.member.name} on TCP port {each.port}"
+                for each in peers
+                if unreachable_ports(each.member, [each.port])
+            )
+            if cut_off:  # Galera restores the component once they all meet again.
+                return Outage(f"{LOST_MAJORITY}; it cannot reach {cut_off}")
+        return Outage(LOST_MAJORITY, is_certain=True)
 
     def cluster_history(self) -> str:
         """Return the history of the running cluster, or else that of the local data."""
         history = _cluster_of(self.serving_peers())[1]
         return format_history(history) or self.details.get("history", "")
-
-    def history_with_older_members(self, cluster_size: int) -> str:
-        """Return the local history with the members that serve under an older agent.
-
-        That agent stores no history, so only the other members can record that its
-        data has followed their bootstraps. Returns "" if there is nothing to add.
-        """
-        history = self._local_report.history or []
-        names = {each.name for each in self._members}
-        unlisted = {name for each in history for name in names - set(each.nodes)}
-        if not unlisted:
-            return ""
-        peers = self.serving_peers()
-        if len(peers) >= cluster_size:  # One of them is not in this server's cluster.
-            return ""
-        older = [
-            each.member.name
-            for each in peers
-            if each.member.name in unlisted and not each.uuid and each.is_serving
-        ]
-        return format_history(add_nodes(history, older)) if older else ""
 
     def join_refusal(self) -> str:
         """Return why the local data must not join the running cluster; else ""."""
@@ -214,10 +226,9 @@ class Candidate:
                 return
             time.sleep(0.5)
 
-    def only_donors(self) -> list[str]:
-        """Return the members that can reach this node's ports, if others cannot."""
-        tests = _port_tests(self.local_member.name, self.serving_peers())
-        return [k for k, v in tests.items() if not v] if any(tests.values()) else []
+    def donors(self) -> str:
+        """Return the value of `wsrep_sst_donor` for a join."""
+        return choose_donors(self.local_member.name, self.serving_peers())
 
     def describe_blocked_joiner(self) -> str:
         """Name a member whose port for a full transfer is blocked from here, if any."""
@@ -233,6 +244,7 @@ class Candidate:
         `obstacle` is a local reason not to join a running cluster. `is_new`: the
         instance has just started, so the others may be about to report.
         """
+        self.publish_details(waits="" if obstacle else None)
         reports = self._read()
         if self._is_served(reports):
             why = _refusal(self._local_report, self._serving(reports)) or obstacle
@@ -282,7 +294,7 @@ class Candidate:
     def score_waiting_members(self) -> None:
         """Score the waiting members, so they join before their next monitor."""
         for name, report in self._read().items():
-            if not _refusal(report, [self._local_report]):
+            if not report.is_waiting and not _refusal(report, [self._local_report]):
                 set_promotion_score(SCORE, node=name)
 
     @property
@@ -312,6 +324,9 @@ class Candidate:
         states = {name: each.state for name, each in reports.items()}
         result = choose_bootstrap_node([each.name for each in self._members], states)
         chosen = reports.get(result.node)
+        is_new = chosen is not None and chosen.state == EMPTY
+        if is_new and (why := Memory(self._call).missing_data()):
+            return ElectionResult("", why)
         if chosen is None or chosen.position is None:
             return result
         uuid, history = chosen.position.uuid, _history_after_bootstrap(chosen, reports)
@@ -320,6 +335,20 @@ class Candidate:
                 why = f"{result.node} has the highest seqno, but {why}; {KEEP_ONE}"
                 return ElectionResult("", why)
         return result
+
+
+def choose_donors(joiner: str, serving: "Sequence[Report]") -> str:
+    """Return `wsrep_sst_donor` with the writer last: a donor may commit nothing.
+
+    Without commits, the writer is assumed to be the first member. Only a blocked port
+    excludes a donor; the final comma lets Galera choose one that is not listed.
+    """
+    likely_writers = sorted(serving, key=lambda each: not each.is_writer)
+    names = [each.member.name for each in reversed(likely_writers)]
+    tests = _port_tests(joiner, serving)
+    if any(tests.values()):
+        return ",".join(each for each in names if tests.get(each) == [])
+    return "".join(f"{each}," for each in names)
 
 
 def format_ports(ports: "Sequence[int]") -> str:

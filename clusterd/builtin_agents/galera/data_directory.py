@@ -3,6 +3,8 @@
 # ruff: noqa: PTH110, PTH112, PTH116, PTH208
 # pathlib would cost every monitor 9 ms.
 import os
+import time
+from contextlib import suppress
 
 from clusterd.builtin_agents.galera.election import (
     EMPTY,
@@ -21,11 +23,13 @@ from clusterd.ocf.safe_files import open_file, remove_file, replace_file
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
 _SYSTEM = ("mysql", "performance_schema", "sys", "lost+found")
 _EMPTY_TABLE = 8192
 """The size in bytes of an Aria data file without rows."""
+_NOT_TRANSFERRED = ("lost+found", ".snapshot", ".zfs")
+_ARCHIVES = frozenset(("dump", "sql", "tar", "tgz", "xb", "xbstream", "zip"))
 
 
 class DataDirectory:
@@ -48,6 +52,11 @@ class DataDirectory:
     def was_member(self) -> bool:
         """Whether a Galera server has run on this directory."""
         return os.path.exists(self._state_path)
+
+    @property
+    def saved_position(self) -> Position | None:
+        """The position after a clean shutdown; otherwise None."""
+        return parse_state(read_from(self._state_path))
 
     @property
     def has_crashed_in_cluster(self) -> bool:
@@ -76,7 +85,8 @@ class DataDirectory:
         names = ("grastate.dat", "mysql", "ibdata1")
         paths = filter(os.path.exists, (f"{self.path}/{name}" for name in names))
         changed = (str(os.stat(path).st_ctime_ns) for path in paths)
-        return "\n".join((self.path, str(self._has_databases()), *changed))
+        flags = f"{self._has_databases()} {self.has_unfinished_join}"
+        return "\n".join((self.path, flags, *changed))
 
     @property
     def history(self) -> str | None:
@@ -96,6 +106,30 @@ class DataDirectory:
         """
         self._write(self._join_path, f"{state}\n{self._innodb_files()}")
 
+    def accept_changes(self, ahead: float = 0.0) -> None:
+        """Record that an unfinished join has made all changes until now.
+
+        While it runs, `ahead` covers the seconds until the next call, which a power
+        failure may prevent.
+        """
+        self._date_join(time.time() + ahead)  # noqa: TID251  # The clock of file times.
+
+    def overwrite_refusal(self) -> str:
+        """Return why a full transfer must not replace data without a position."""
+        if self._has_changed_since_join():
+            return (
+                f"files in {self.path} have changed since its state transfer was"
+                " interrupted, and the next one would overwrite them. Stop the instance"
+                " and empty the directory; to use a complete backup there, delete only"
+                " `clusterd-sst_in_progress`"
+            )
+        if self.has_unfinished_join or not os.path.isdir(self.path):
+            return ""
+        for name in sorted(os.listdir(self.path)):
+            if not _ARCHIVES.isdisjoint(name.split(".")[1:]):
+                return f"a state transfer may delete {self.path}/{name}; move it away"
+        return ""
+
     def end_join(self) -> None:
         """Record that the data may get commits of its own from now on."""
         remove_file(self._join_path)
@@ -107,18 +141,14 @@ class DataDirectory:
         unless the server shut down cleanly. Raises Failed if the position cannot be
         recovered, unless a transfer has begun to replace the data.
         """
-        saved = read_from(self._state_path)
-        position = parse_state(saved)
-        if position is None and self.is_created:
-            # Galera removes the UUID before it asks for a transfer, until that is over.
-            is_interrupted = self.has_unfinished_join and not has_uuid(saved)
-            find = self._own_position if is_interrupted else self._position
-            position = find(recover)
-        if position is not None:
-            return str(position)
-        if not self._has_databases():
-            return EMPTY
-        return PARTIAL if self.has_unfinished_join else STANDALONE
+        has_changed = self._has_changed_since_join()
+        try:
+            return self._describe(recover)
+        finally:  # The recovery writes to the files.
+            if has_changed:
+                self._date_join(0.0)
+            else:
+                self.accept_changes()
 
     def allow_bootstrap(self) -> None:
         """Set `safe_to_bootstrap` after this node has won the election."""
@@ -141,6 +171,37 @@ class DataDirectory:
         members still wait for the crashed identity and would reject it for 15 s.
         """
         remove_file(self._view_path)
+
+    def _describe(self, recover: "Callable[[], str]") -> str:
+        saved = read_from(self._state_path)
+        position = parse_state(saved)
+        if position is None and self.is_created:
+            # Galera removes the UUID before it asks for a transfer, until that is over.
+            is_interrupted = self.has_unfinished_join and not has_uuid(saved)
+            find = self._own_position if is_interrupted else self._position
+            position = find(recover)
+        if position is not None:
+            return str(position)
+        if not self._has_databases():
+            return EMPTY
+        return PARTIAL if self.has_unfinished_join else STANDALONE
+
+    def _date_join(self, seconds: float) -> None:
+        # If this fails, the member refuses the next transfer; a stop must go on.
+        with suppress(OSError):
+            os.utime(self._join_path, (seconds, seconds), follow_symlinks=False)
+
+    def _has_changed_since_join(self) -> bool:
+        """Tell whether something other than the unfinished join has changed a file."""
+        if not self.has_unfinished_join:
+            return False
+        until = os.stat(self._join_path).st_mtime
+        # A restore can preserve the time of the last modification, but not this one.
+        return any(
+            each.stat(follow_symlinks=False).st_ctime > until
+            for each in _data_files(self.path)
+            if each.path != self._join_path
+        )
 
     def _position(self, recover: "Callable[[], str]") -> Position | None:
         output = recover()
@@ -191,6 +252,18 @@ class DataDirectory:
             and not name.startswith((".", "#"))
             and os.path.isdir(f"{self.path}/{name}")
         )
+
+
+def _data_files(path: str) -> "Iterator[os.DirEntry[str]]":
+    """Yield the files in and below a directory that a transfer may replace."""
+    with os.scandir(path) as entries:
+        for each in entries:
+            if each.name in _NOT_TRANSFERRED or each.name.endswith((".err", ".log")):
+                continue
+            if each.is_dir(follow_symlinks=False):
+                yield from _data_files(each.path)
+            else:
+                yield each
 
 
 def read_from(path: str, offset: int = 0) -> str:

@@ -20,9 +20,8 @@ _UUID_DIGITS = 8
 class Bootstrap:
     """A bootstrap from the position `uuid`:`seqno`.
 
-    `nodes` had reported for it, or have joined since under an agent before 0.6.0.
-    `uuid` is abbreviated. A negative `seqno` marks data that has diverged at an unknown
-    position.
+    `nodes` had reported for it. `uuid` is abbreviated. A negative `seqno` marks data
+    that has diverged at an unknown position.
     """
 
     def __init__(
@@ -67,21 +66,6 @@ def extend(history: "Sequence[Bootstrap]", new: Bootstrap) -> list[Bootstrap]:
             first = Bootstrap(first.identifier, first.uuid, seqno, nodes)
         entries = [first, *others]
     return entries
-
-
-def add_nodes(
-    history: "Iterable[Bootstrap]", nodes: "Sequence[str]"
-) -> list[Bootstrap]:
-    """Return the history with `nodes` listed in each bootstrap."""
-    return [
-        Bootstrap(
-            each.identifier,
-            each.uuid,
-            each.seqno,
-            dict.fromkeys((*each.nodes, *nodes)),
-        )
-        for each in history
-    ]
 
 
 def describe_divergence(

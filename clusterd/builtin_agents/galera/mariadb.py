@@ -23,6 +23,9 @@ _PACKET_MAX = 1 << 24
 _QUERY = b"\x03"
 _OK, _END, _ERROR, _NULL = 0x00, 0xFE, 0xFF, 0xFB
 _NATIVE = "mysql_native_password"
+_ACCESS_DENIED = 1045
+UNKNOWN_PLUGIN = 2059
+"""The `code` of a login that has failed with a plugin which this client lacks."""
 
 
 class SqlError(Exception):
@@ -91,10 +94,23 @@ class _Connection:
             + (bytes([len(proof)]) + proof)
             + (plugin.encode() + b"\0")
         )
-        # The server may switch authentication plugins several times.
-        while (response := self._receive())[:1] == bytes([_END]):
-            name, _, salt = response[1:].partition(b"\0")
-            self._send(_auth_response(name.decode(), password, salt.rstrip(b"\0")))
+        unknown = ""
+        try:
+            # The server may switch authentication plugins several times.
+            while (response := self._receive())[0] == _END:
+                name, _, salt = response[1:].partition(b"\0")
+                plugin = name.decode()
+                if password and plugin != _NATIVE:
+                    unknown = plugin
+                self._send(_auth_response(plugin, password, salt.rstrip(b"\0")))
+        except SqlError as error:
+            if error.code != _ACCESS_DENIED or not unknown:
+                raise
+        else:
+            if response[0] == _OK:  # Otherwise the plugin asks for more.
+                return
+        why = f"the agent lacks the authentication plugin `{unknown or plugin}`"
+        raise SqlError(UNKNOWN_PLUGIN, why)
 
     def rows(self, sql: str) -> "Iterator[list[str]]":
         self._number = 0

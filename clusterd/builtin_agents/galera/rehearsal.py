@@ -8,6 +8,7 @@ from clusterd.builtin_agents.galera.candidate import RENAME_STEP, Report
 from clusterd.builtin_agents.galera.settings import Settings
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
+from clusterd.ocf.connection import is_answered_unix
 from clusterd.ocf.faults import BadArguments, NotInstalled
 from clusterd.ocf.process import read_text
 
@@ -54,8 +55,19 @@ def changed_datadir(settings: Settings, running: str) -> "Iterator[str]":
         yield f"the server runs on {running}, but would start on {configured}"
     elif settings.datadir != configured:
         yield (
-            f"the server runs on {running}, as before clusterd 0.6.0, but MariaDB's"
-            f" data directory is {configured}; set parameter `datadir` to the right one"
+            f"the server stays on {running}, but MariaDB's data directory is"
+            f" {configured}; set parameter `datadir`, or move the data while the"
+            " instance is stopped"
+        )
+
+
+def taken_socket(configured: str, running: str) -> "Iterator[str]":
+    """Yield a problem if the option files now name the socket of another server."""
+    is_same = os.path.realpath(configured) == os.path.realpath(running)
+    if not is_same and is_answered_unix(configured, 1.0):
+        yield (
+            f"the server could not start again: another one listens on {configured};"
+            f" set parameter `socket` to {running}"
         )
 
 

@@ -1,6 +1,6 @@
 """Ask MariaDB for the settings with which its server would start."""
 
-# ruff: noqa: PTH110, PTH120
+# ruff: noqa: PTH110, PTH118, PTH120
 # pathlib would cost every monitor 9 ms.
 import os
 
@@ -11,10 +11,10 @@ from clusterd.ocf.which import find_program
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
 FORMER_DATADIR = "/var/lib/mysql"
-"""Before 0.6.0, the agent used this whatever the option files said."""
+"""The default of the parameter, and the directory of all members before 0.6.0."""
 GROUP_PORT = 4567
 """Galera's `base_port`, unless `wsrep_provider_options` sets it."""
 _SST_PORT = 4444
@@ -36,9 +36,20 @@ class Settings:
     """
 
     def __init__(
-        self, binary: str, config: str, arguments: "Sequence[str]", *, seconds: float
+        self,
+        binary: str,
+        config: str,
+        arguments: "Sequence[str]",
+        *,
+        seconds: float,
+        remembered: "Callable[[str], str]" = lambda _: "",
     ) -> None:
-        """`arguments` are the options that the resource's parameters set."""
+        """`arguments` are the options that the resource's parameters set.
+
+        `remembered` returns the value of a parameter that the server last ran with.
+        """
+        self._remembered = remembered
+        self._datadir = ""
         program = find_program(binary)
         if program is None:
             raise NotInstalled(f"executable `{binary}` not found")
@@ -77,21 +88,24 @@ class Settings:
 
     @property
     def datadir(self) -> str:
-        """The data directory to use. Raises BadArguments if two hold data."""
-        configured = self.configured_datadir
-        if (
-            "datadir" in self._given
-            or os.path.realpath(configured) == os.path.realpath(FORMER_DATADIR)
-            or not DataDirectory(FORMER_DATADIR).was_member
-        ):
-            return configured
-        if DataDirectory(configured).has_data:
-            raise BadArguments(
-                f"MariaDB's data directory is {configured}, but {FORMER_DATADIR}, which"
-                " clusterd used before 0.6.0, holds a Galera member's data too; set"
-                " parameter `datadir` to the right one"
-            )
-        return FORMER_DATADIR
+        """The data directory to use. Raises BadArguments if that is ambiguous."""
+        self._datadir = self._datadir or self._choose_datadir()
+        return self._datadir
+
+    @property
+    def directories(self) -> list[str]:
+        """The other directories that the server writes to; some may be empty."""
+        return [
+            self.value("innodb-data-home-dir"),
+            self.value("innodb-log-group-home-dir"),
+            os.path.dirname(self.value("log-bin")),
+            *self.value("tmpdir").split(":"),
+        ]
+
+    def socket(self, default: str) -> str:
+        """Return the path of the socket to use."""
+        path = self.written("socket") or self._remembered("socket") or default
+        return os.path.join(self.datadir, path)
 
     def check(self) -> None:
         """Raise BadArguments if MariaDB has reported an error in its options."""
@@ -152,11 +166,34 @@ class Settings:
             for name, _, text in [each.partition("=")]
         }
 
+    def _choose_datadir(self) -> str:
+        """Stay with the member's data, even if the option files now name another."""
+        configured = self.configured_datadir
+        if "datadir" in self._given:
+            return configured
+        remembered = self._remembered("datadir")
+        # COMPAT(0.6.0): it remembered nothing, and kept the directory of 0.5.0.
+        last, new = (
+            DataDirectory(remembered or FORMER_DATADIR),
+            DataDirectory(configured),
+        )
+        is_same = os.path.realpath(last.path) == os.path.realpath(configured)
+        if is_same or not last.was_member or _is_copy(new, last):
+            return configured
+        if not remembered and new.has_data:
+            raise BadArguments(
+                f"MariaDB's data directory is {configured}, but {last.path} holds a"
+                " Galera member's data too; set parameter `datadir` to the right one"
+            )
+        return last.path
+
     def _find_provider(self) -> str:
         name = "wsrep-provider"
-        candidates = [self.in_files.get(name, ""), *_PROVIDERS]
         if name in self._given:
             candidates = [self._given[name]]
+        else:
+            in_files = self.in_files.get(name, "")
+            candidates = [in_files, self._remembered("provider"), *_PROVIDERS]
         for path in candidates:
             if os.path.exists(path):
                 return path
@@ -193,6 +230,14 @@ def parse_period(text: str) -> float | None:
         return None
     hours, minutes, seconds = map(float, match.groups("0"))
     return hours * 3600 + minutes * 60 + seconds
+
+
+def _is_copy(copy: DataDirectory, original: DataDirectory) -> bool:
+    """Tell whether both directories have the same commits, after a clean shutdown."""
+    ours, theirs = copy.saved_position, original.saved_position
+    if ours is None or theirs is None:
+        return False
+    return (ours.uuid, ours.seqno) == (theirs.uuid, theirs.seqno)
 
 
 def _parse_help(output: str) -> dict[str, str]:

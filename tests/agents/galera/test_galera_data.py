@@ -17,7 +17,6 @@ from tests.agents.galera.members import (
     options,
     rows,
     shell,
-    socket_of,
     sql,
 )
 from tests.compat.release import RELEASES, released_tree, require_history
@@ -26,17 +25,15 @@ pytestmark = [*MARKS, pytest.mark.long]
 
 
 def released(node):
-    """Return a member with the agent of 0.5.0, which needs to be told more."""
-    (release,) = (each for each in RELEASES if each.version == "0.5.0")
+    """Return a member with the agent of 0.6.0."""
+    (release,) = (each for each in RELEASES if each.version == "0.6.0")
     require_history(release)
     tree = released_tree(release)
-    old = replace(
+    return replace(
         node,
         agent=tree / "resource_agents/Galera",
         extra={**node.extra, "PYTHONPATH": str(tree)},
     )
-    listed = " ".join(f"{each}:5567" for each in node.parameters["members"].split())
-    return old.having(socket=socket_of(node), members=listed)
 
 
 def snapshot(node):
@@ -53,79 +50,36 @@ def assert_refused(node, cause):
     assert cause in node.run("promote").reason
 
 
-def test_site_that_ran_on_the_former_default_keeps_its_data(nodes):
-    first, second = nodes
-    form([released(each) for each in nodes])
-    first = first.having(members=released(first).parameters["members"])
+def test_site_in_the_directory_of_earlier_releases_keeps_its_data(nodes):
+    first = nodes[0].having(members="n1=192.0.2.1")
+    form([released(first).having(datadir="/var/lib/mysql")])
     insert(first, 1)
-    assert (home(first) / "former/shop").exists()
-
-    await_monitor(first, 191, "runs on /var/lib/mysql, as before clusterd 0.6.0")
-    must(first, "demote", "stop", "start", "promote")
-    assert rows(first) == {1}
-    assert (home(first) / "data").exists() is False
-    must(released(second), "stop", "start", "promote")
-    assert monitor(released(second))[0] == 8
+    must(released(first), "stop")
 
     (home(first) / "data/other").mkdir(parents=True)
-    await_monitor(first, 191, "could not start again")
-    must(first, "stop")
-    both = f"is {home(first)}/data, but /var/lib/mysql"
-    assert both in first.run("start").reason
-    must(first.having(datadir="/var/lib/mysql"), "start", "promote")
-    assert monitor(first.having(datadir="/var/lib/mysql"))[0] == 8
+    assert f"is {home(first)}/data, but /var/lib/mysql" in first.run("start").reason
+    (home(first) / "data/other").rmdir()
+    must(first, "start", "promote")
+
+    assert rows(first) == {1}
+    await_monitor(first, 191, "stays on /var/lib/mysql")
 
 
-def test_member_with_an_older_agent_is_not_refused_after_its_upgrade(nodes):
-    first, second = nodes
-    old = released(second).having(datadir=str(home(second) / "data"))
-    form((first, old))
-    must(old, "demote")
-    must(first, "demote", "promote")
-    must(old, "promote")
+def test_upgraded_member_works_beside_one_with_the_released_agent(board, nodes):
+    first, old = nodes[0], released(nodes[1])
+    form((released(first), old))
     insert(first, 1)
+    for each in (first, old):
+        sql(each, "SET GLOBAL read_only=ON")
 
-    must(second, "stop", "start", "promote")
+    assert {monitor(each)[0] for _ in range(3) for each in (first, old)} == {191}
 
-    assert rows(second) == {1}
-
-
-def with_older_agent(nodes):
-    """Form a cluster; return n1, n2 with the agent of 0.5.0, and the upgraded n2."""
-    old = released(nodes[1]).having(datadir=str(home(nodes[1]) / "data"))
-    first, second = (each.having(members=old.parameters["members"]) for each in nodes)
-    form((first, old))
-    return first, old, second
-
-
-def test_member_that_joined_late_under_an_older_agent_is_not_refused(nodes):
-    first, old, second = with_older_agent(nodes)
-    must(old, "stop")
-    must(first, "stop")
-    must(first.having(members="n1=192.0.2.1:5567"), "start", "promote")
-    must(old, "start", "promote")
-    insert(second, 1)
-    monitor(first)
-    must(old, "stop")
-
-    must(second, "start", "promote")
-
-    assert rows(second) == {1}
-
-
-def test_commits_made_under_an_older_agent_that_a_bootstrap_left_out_are_kept(nodes):
-    first, old, second = with_older_agent(nodes)
-    must(first, "stop")
-    insert(second, 1)
-    must(old, "stop")
-    must(first.having(members="n1=192.0.2.1:5567"), "start", "promote")
-    insert(first, *range(10, 20))
-    must(old, "start")
-    monitor(first)
-
-    must(second, "stop", "start")
-
-    assert_refused(second, "only up to a bootstrap")
+    assert board.remembered("memory-db-data") == f"n1:{home(first)}/data"
+    sql(old, "SET GLOBAL read_only=OFF")
+    assert [monitor(old)[0], monitor(first)[0]] == [8, 9]
+    with options(first, f"datadir={home(first)}/other"):
+        must(first, "demote", "stop", "start", "promote")
+    assert (rows(first), (home(first) / "other").exists()) == ({1}, False)
 
 
 def test_standalone_database_in_the_configured_directory_is_served(nodes):

@@ -1,9 +1,11 @@
 """The Galera agent's monitor notices each state in which clients cannot commit."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
@@ -11,12 +13,14 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.builtin_agents.galera.mariadb import query_mariadb
 from tests.agents.delayed_syncs import wrap_program
 from tests.agents.galera.members import (
     MARKS,
     THREE_MEMBERS,
     await_monitor,
     clients,
+    crash,
     firewall,
     form,
     home,
@@ -27,6 +31,7 @@ from tests.agents.galera.members import (
     options,
     rows,
     shell,
+    socket_of,
     sql,
     wait,
 )
@@ -50,6 +55,35 @@ def holding(node, lock):
         query = "SELECT id, 0 FROM information_schema.processlist"
         wait("the lock", lambda: sql(node, f"{query} WHERE state = 'User sleep'"))
         yield
+
+
+@contextmanager
+def throttled(nodes):
+    """Let the servers run for a small share of the time, as a large table would."""
+    done, pids = threading.Event(), [each.pid() for each in nodes]
+
+    def send(number):
+        for pid in pids:
+            os.kill(pid, number)
+
+    def throttle():
+        while not done.wait(0.002):
+            send(signal.SIGSTOP)
+            time.sleep(0.4)
+            send(signal.SIGCONT)
+
+    with ThreadPoolExecutor() as pool:
+        pool.submit(throttle)
+        try:
+            yield
+        finally:
+            done.set()
+
+
+def components(nodes):
+    query = "SHOW STATUS LIKE 'wsrep_cluster_status'"
+    found = (query_mariadb(socket_of(each), query, seconds=60) for each in nodes)
+    return {each["wsrep_cluster_status"] for each in found}
 
 
 def keep_monitoring(nodes, seconds):
@@ -94,26 +128,79 @@ def test_read_only_server_that_has_not_failed_may_shut_down_slowly(nodes):
     assert (stopped.code, "killing" in stopped.stderr) == (0, False)
 
 
-@pytest.mark.long
-def test_full_disk_is_a_warning_then_a_failure_and_delays_the_rejoin(site):
-    board, (first, second) = site
-    disk = home(second) / "disk"
-    second = second.having(datadir=str(disk / "data"))
-    form((first, second))
+def on_small_disk(node):
+    return node.having(datadir=str(home(node) / "disk/data"))
+
+
+def leave_free(node, size):
+    """Resize a file on the member's small disk, so that this many bytes are free."""
+    disk = home(node) / "disk"
     free = f"$(df -B1 --output=avail {disk} | tail -1)"
+    shell(node, f"rm -f {disk}/filler; fallocate -l $(({free} - {size})) {disk}/filler")
 
-    shell(second, f"fallocate -l $(({free} - 20000000)) {disk}/filler")
-    assert monitor(second) == (191, f"the file system of {disk}/data is nearly full")
 
-    shell(second, f"fallocate -l {free} {disk}/rest")
-    await_monitor(second, 9, "is full")
-    must(second, "stop")
-    shell(second, f"rm {disk}/rest; fallocate -l $(({free} - 1000000)) {disk}/rest")
-    must(second, "start")
-    assert (monitor(second)[0], board.to_promote()) == (190, {"n1"})
+def failing_inserts(node):
+    """Keep a client inserting more than fits into the table's free pages."""
+    handler = "DECLARE CONTINUE HANDLER FOR SQLEXCEPTION DO SLEEP(0.5)"
+    large = "INSERT INTO shop.t SELECT seq + 1000, 0 FROM shop.seq_1_to_20000"
+    block = f"BEGIN NOT ATOMIC {handler}; LOOP {large}; END LOOP; END"
+    return clients(node, f"DELIMITER //\n{block}")
 
-    shell(second, f"rm {disk}/rest")
-    assert (monitor(second)[0], board.to_promote()) == (0, {"n1", "n2"})
+
+@pytest.mark.long
+def test_full_server_fails_only_if_writes_fail_and_another_has_room(board, nodes):
+    first, second = nodes = [on_small_disk(each) for each in nodes]
+    form(nodes)
+    disk = f"the file system of {home(first)}/disk/data is"
+
+    leave_free(first, 20_000_000)
+    assert monitor(first) == (191, f"{disk} nearly full")
+    leave_free(first, 0)
+    insert(first, 1)
+    assert [monitor(first) for _ in range(3)] == [(191, f"{disk} full")] * 3
+
+    leave_free(second, 12_000_000)
+    monitor(second)
+    with failing_inserts(first):
+        assert 9 not in await_monitor(first, 191, "no other server could do better")
+        leave_free(second, 100_000_000)
+        monitor(second)
+        await_monitor(first, 9, f"{disk} full")
+
+    must(first, "demote", "stop", "start")  # The shutdown has freed 12 MiB.
+    assert monitor(first) == (190, f"{disk} full; the member joins once it has room")
+    assert board.to_promote() == {"n2"}
+    assert f"{disk} full" in first.run("promote").reason
+    leave_free(first, 100_000_000)
+    assert (monitor(first)[0], board.to_promote()) == (0, {"n1", "n2"})
+
+
+@pytest.mark.long
+@THREE_MEMBERS
+def test_each_failure_of_a_member_with_a_full_disk_names_the_disk(board, nodes):
+    first, second, full = *nodes[:2], on_small_disk(nodes[2])
+    form((first, second, full))
+    disk = f"the file system of {home(full)}/disk/data is full"
+
+    leave_free(full, 0)
+    sql(first, "INSERT INTO shop.t SELECT seq, 0 FROM shop.seq_1_to_20000")
+    await_monitor(full, 9, f"{disk}; the server is not in a primary component")
+    crash(full)
+    assert monitor(full)[1].startswith(disk)
+
+    shell(full, f"rm {home(full)}/disk/data/ibtmp1")
+    leave_free(full, 0)  # Not even the recovery of its position can run.
+    must(full, "demote", "stop", "start")
+    assert monitor(full) == (190, disk)
+    assert (board.to_promote(), "n3" in board.told("galera-db")) == (
+        {"n1", "n2"},
+        False,
+    )
+
+    leave_free(full, 200_000_000)
+    assert monitor(full)[0] == 0
+    must(full, "promote")
+    assert rows(full) == rows(first)
 
 
 @pytest.mark.long
@@ -293,6 +380,69 @@ def test_frozen_server_fails(nodes):
 
 @pytest.mark.long
 @THREE_MEMBERS
+def test_members_without_a_majority_stop_only_if_an_election_would_help(board, nodes):
+    first, second, third = nodes
+    form(nodes)
+    with firewall(first, "5567 drop"), firewall(second, "5567 drop"):
+        wait("the split", lambda: components(nodes) == {"non-Primary"})
+        for each in nodes:
+            monitor(each)
+        assert {code for code, _ in keep_monitoring(nodes, 15)} == {191}
+        assert "cannot reach n2 on TCP port 5567" in monitor(first)[1]
+    wait("the merge", lambda: components(nodes) == {"Primary"})
+    assert [monitor(each)[0] for each in nodes] == [8, 8, 8]
+
+    for each in (second, third):
+        crash(each)
+    board.lose("n2")
+    must(third, "demote")
+    assert 9 not in await_monitor(first, 191, "not serving: the server is not in a")
+    assert "waiting for n2" in monitor(first)[1]
+    must(second, "stop", "start")
+    assert [monitor(first)[0], monitor(first)[0]] == [191, 9]
+
+
+@pytest.mark.long
+@THREE_MEMBERS
+def test_no_server_fails_if_all_disks_hang(nodes):
+    nodes = [with_delayed_syncs(each) for each in nodes]
+    form(nodes)
+    for each in nodes:
+        (home(each) / "hang").touch()
+
+    with clients(nodes[0], WRITES):
+        seen = keep_monitoring(nodes, 25)
+
+    assert {code for code, _ in seen} == {8, 191}, seen
+    assert any("no other server could do better" in reason for _, reason in seen), seen
+
+
+@pytest.mark.long
+@THREE_MEMBERS
+def test_replicas_that_apply_a_long_cascade_do_not_fail(nodes):
+    """InnoDB deletes such rows itself, so the `Handler` counters stand still."""
+    first, *replicas = nodes
+    form(nodes)
+    columns = "i INT PRIMARY KEY, t INT, a CHAR(32), KEY (a)"
+    parent = "FOREIGN KEY (t) REFERENCES t (i) ON DELETE CASCADE"
+    sql(first, f"CREATE TABLE shop.u ({columns}, {parent})")
+    insert(first, -1)
+    sql(first, "INSERT INTO shop.u SELECT seq, -1, MD5(seq) FROM shop.seq_1_to_60000")
+    count = "SELECT COUNT(*), 0 FROM shop.u"
+    wait("the rows", lambda: all(sql(each, count) == {"60000"} for each in replicas))
+
+    with throttled(replicas):
+        sql(first, "DELETE FROM shop.t")
+        with clients(first, WRITES):
+            seen = keep_monitoring(nodes, 25)
+        assert [rows(each) for each in replicas] == [{-1}] * 2  # They are still at it.
+
+    assert {code for code, _ in seen} <= {8, 191}, seen
+    assert not any("commits nothing" in reason for _, reason in seen), seen
+
+
+@pytest.mark.long
+@THREE_MEMBERS
 def test_long_schema_change_and_large_transaction_fail_no_server(nodes):
     first = nodes[0]
     form(nodes)
@@ -376,6 +526,25 @@ def test_donor_names_a_blocked_port_and_is_not_asked_again(board, nodes):
             must(second, "stop", "start")
         assert board.to_promote() == {"n1"}
         assert "port 4444 cannot be reached" in monitor(second)[1]
+
+
+@THREE_MEMBERS
+@pytest.mark.long
+def test_writer_is_not_the_donor(nodes):
+    first, second, last = nodes
+    form(nodes)
+    for number, (writer, idle) in enumerate([(second, first), (first, second)]):
+        must(last, "stop")
+        shutil.rmtree(home(last) / "data")
+        for each in (first, second):
+            monitor(each)
+        insert(writer, number)
+        with monitored(first), monitored(second):
+            must(last, "start")
+        must(last, "promote")
+
+        log = (last.directory / "db.log").read_text()
+        assert re.findall(r"Selected \S+ \((\w+)\)", log) == [home(idle).name]
 
 
 @THREE_MEMBERS

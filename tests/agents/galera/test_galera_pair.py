@@ -68,6 +68,7 @@ def test_report_has_the_state_and_the_position(nodes):
     assert lines == ["galera=Synced", f"seqno={seqno}", "members=2", "queue=0"]
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
@@ -86,6 +87,7 @@ def test_validation_and_monitor_say_why_a_member_could_not_start(nodes, line, ca
         await_monitor(nodes[0], 191, cause)
 
 
+@pytest.mark.variation
 def test_changed_cluster_name_is_reported_before_and_at_a_restart(nodes):
     with options(nodes[1], "wsrep_cluster_name=shop;db"):
         rehearse_soon(nodes[1])
@@ -98,7 +100,7 @@ def test_changed_cluster_name_is_reported_before_and_at_a_restart(nodes):
     must(nodes[1], "promote")
 
 
-def test_member_gets_a_new_copy_after_an_interrupted_transfer(nodes):
+def test_new_copy_may_replace_an_interrupted_one_but_no_backup(nodes):
     first, second = nodes
     data, tool = home(second) / "data", home(second) / "wsrep_sst_partial"
     tool.write_text(
@@ -114,12 +116,22 @@ def test_member_gets_a_new_copy_after_an_interrupted_transfer(nodes):
             assert joiner.run("promote", timeout=60).code == 1
         assert (data / "ibdata1").exists()
 
-        must(second, "demote", "stop", "start", "promote")
+        must(second, "demote", "stop", "start")
+        assert monitor(second)[0] == 0
+
+        backup = shutil.copytree(f"{data}.old/shop", data / "shop")
+        must(second, "stop", "start")
+        for reason in (monitor(second)[1], second.run("promote").reason):
+            assert "the next one would overwrite them" in reason
+        assert (backup / "t.ibd").exists()
+        shutil.rmtree(data)
+        must(second, "stop", "start", "promote")
 
     assert rows(second) == rows(first)
     shutil.rmtree(f"{data}.old")
 
 
+@pytest.mark.variation
 def test_member_that_cannot_reach_a_running_one_advises_no_bootstrap(nodes):
     must(nodes[1], "demote")
 
@@ -145,13 +157,21 @@ def test_monitor_reports_a_changed_directory_and_a_wrong_transfer_password(nodes
     changes = ("datadir=/srv/new", "socket=/srv/sock", "wsrep_sst_method=mariabackup")
     with options(nodes[0], *changes, 'wsrep_sst_auth="backup:a b"'):
         rehearse_soon(nodes[0])
-        await_monitor(nodes[0], 191, "but would start on /srv/new")
+        await_monitor(nodes[0], 191, "but MariaDB's data directory is /srv/new")
         assert "cannot log in with `wsrep_sst_auth`" in monitor(nodes[0])[1]
 
         sql(nodes[0], "CREATE USER backup@localhost IDENTIFIED BY 'a b'")
         assert "cannot log in" not in monitor(nodes[0])[1]
 
+        sql(nodes[0], "INSTALL SONAME 'auth_ed25519'")
+        plugin = "ed25519 USING PASSWORD('a b')"
+        sql(nodes[0], f"ALTER USER backup@localhost IDENTIFIED VIA {plugin}")
+        assert not any("cannot log in" in monitor(nodes[0])[1] for _ in range(2))
+        account = {"check_user": "backup", "check_password": "a b"}
+        assert "plugin `client_ed25519`" in monitor(nodes[0].having(**account))[1]
 
+
+@pytest.mark.variation
 def test_monitor_reports_the_blocked_ports_of_a_transfer(nodes):
     with firewall(nodes[1], "4444 drop", "5568 reject"):
         rehearse_soon(nodes[0])
@@ -159,6 +179,7 @@ def test_monitor_reports_the_blocked_ports_of_a_transfer(nodes):
         assert monitor(nodes[0])[1].endswith("blocks its port 5568, 4444")
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(("is_empty", "ports"), [(False, "5568"), (True, "4444,5568")])
 def test_member_does_not_ask_for_a_blocked_transfer(site, nodes, is_empty, ports):
     """The attempt would block the donor's commits until its connection times out."""
@@ -182,6 +203,7 @@ def test_member_does_not_ask_for_a_blocked_transfer(site, nodes, is_empty, ports
     assert rows(second) == rows(first)
 
 
+@pytest.mark.variation
 def test_transfer_that_is_refused_with_a_reset_names_the_ports(nodes):
     """No test can tell such a firewall from a port on which nothing listens."""
     first, second = nodes
@@ -204,13 +226,47 @@ def test_read_only_server_fails_only_while_a_peer_can_commit(nodes):
     for each in nodes:
         sql(each, "SET GLOBAL read_only=ON")
         assert monitor(each)[0] == 191
-    assert monitor(first) == (191, "not serving: `read_only` is ON")
+    code, reason = monitor(first)
+    assert (code, reason.startswith("not serving: `read_only` is ON")) == (191, True)
 
     sql(second, "SET GLOBAL read_only=OFF")
     assert [monitor(second)[0], monitor(first)[0]] == [8, 9]
     sql(first, "SET GLOBAL read_only=OFF")
 
 
+@pytest.mark.variation
+def test_member_stays_with_its_data_if_the_option_file_names_another_directory(nodes):
+    second, other = nodes[1], home(nodes[1]) / "other"
+    with options(second, f"datadir={other}"), monitored(nodes[0]):
+        must(second, "stop", "start", "promote")
+
+    assert sql(second, "SELECT @@datadir, 0") == {f"{home(second)}/data/"}
+    assert not other.exists()
+
+
+def test_no_empty_database_replaces_missing_data(site, nodes):
+    board, (first, second) = site
+    for each in nodes:
+        must(each, "stop")
+        (home(each) / "data").rename(home(each) / "away")
+    for each in nodes:
+        must(each, "start")
+
+    assert board.to_promote() == set()
+    for reason in (monitor(second)[1], first.run("promote").reason):
+        assert f"there was some in n1:{home(first)}/data, n2:" in reason
+    board.forget("memory-db-data")
+    assert (monitor(first)[0], board.to_promote()) == (0, {"n1"})
+
+    for each in nodes:
+        (home(each) / "away").rename(home(each) / "data")
+    assert "has data now; restart the instance" in monitor(second)[1]
+    for action in ("stop", "start", "promote"):
+        for each in (second, first):
+            must(each, action)
+
+
+@pytest.mark.variation
 def test_data_that_galera_has_refused_as_ahead_stays_refused(nodes):
     """Galera itself would accept it, once the cluster has passed its seqno."""
     second, data = nodes[1], home(nodes[1]) / "data"

@@ -6,7 +6,6 @@ from clusterd.builtin_agents.galera.election import Position
 from clusterd.builtin_agents.galera.history import (
     BOOTSTRAPS_MAX,
     Bootstrap,
-    add_nodes,
     describe_divergence,
     extend,
     format_history,
@@ -65,14 +64,6 @@ def test_another_uuid_joins_only_if_the_cluster_has_continued_it():
 def test_data_that_was_ahead_is_refused_even_by_older_agents():
     assert is_refused(0, [AHEAD], [], "")
     assert is_refused(0, [AHEAD], [AT_10])
-
-
-def test_added_node_is_trusted_only_if_its_data_has_no_history():
-    history = add_nodes([AT_10, AT_20], ["n3"])
-
-    assert [each.nodes for each in history] == [("n1", "n2", "n3")] * 2
-    assert not is_refused(999, None, history)
-    assert is_refused(21, [AT_10], history)
 
 
 def test_dropping_old_bootstraps_admits_nothing_more():

@@ -6,6 +6,7 @@ from contextlib import suppress
 
 from clusterd.api.context import RequestContext
 from clusterd.api.errors import RequestRefusedError, request_error
+from clusterd.api.handover import handover_obstacles
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit
 from clusterd.model.membership import MemberState
@@ -42,9 +43,12 @@ async def require_other_home(
 
     The scheduler decides, without the nodes that fail a readiness test. A node on which
     it cannot run must still be able to go to standby, and considers only those tests,
-    location constraints and bans.
+    location constraints and bans. A primary also needs a replica that keeps up.
     """
     state = context.state()
+    for text, remedy in handover_obstacles(state, nodes):
+        context.require_quorum()
+        raise last_home_error(text, f"clients will not be served. Instead, {remedy}")
     if not any(_confined(nodes, state)):
         return
     context.require_quorum()

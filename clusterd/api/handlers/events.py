@@ -14,6 +14,7 @@ from clusterd.api.errors import (
     timed_out,
     usage_error,
 )
+from clusterd.api.handover import require_successors
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.registry import Emit, MethodGroup, Remote, Web
 from clusterd.api.responses import Reached
@@ -115,7 +116,8 @@ async def wait(
     monitor, and every running proxy of a load balancer serves the current state. If a
     proxy cannot, the wait fails with `E-BALANCER`; with `only_affected`, only if that
     load balancer has changed, or its address or proxies were acted on, from
-    `since_index` on.
+    `since_index` on. With `only_affected`, it fails with `E-NOT-SAFE` if a primary was
+    demoted since then, and its replication record rules out all running instances.
 
     With `balancer` and `server`, it waits until the members that `lb-drain` has drained
     have no connections. A remote member waits only for its own resources. A node that
@@ -269,6 +271,8 @@ def _converged(
             text = "; ".join(f"{each['text']}: {each['cause']}" for each in errors)
             hint = "each node retries until its HAProxy has applied the configuration"
             raise request_error("E-BALANCER", text, hint)
+        if since:
+            require_successors(state, since)
         return True
 
     return reached

@@ -27,6 +27,7 @@ from clusterd.api.errors import (
     request_error,
     usage_error,
 )
+from clusterd.api.handover import handover_obstacle, lagging_replicas
 from clusterd.api.last_home import unready_successors
 from clusterd.api.peers import ask
 from clusterd.api.protocol import Json
@@ -36,7 +37,7 @@ from clusterd.api.responses import CancelDocument
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.backoff import configured_on_fail
 from clusterd.model.configuration import Configuration
-from clusterd.model.data_loss import data_refusals
+from clusterd.model.data_loss import DataRefusal, data_refusals
 from clusterd.model.format_changes import FAILED_STOP_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -208,6 +209,10 @@ def _move_promoted_role(
     promoted = promoted_nodes(clone, state)
     last = state.status.promotion_of(clone.name)
     refusal = target and data_refusals(state, clone, [target]).get(target)
+    if target is None and (obstacle := handover_obstacle(state, clone, promoted)):
+        raise not_safe(*obstacle)
+    if not refusal and target in lagging_replicas(state, clone):
+        refusal = DataRefusal(reason="not known to keep up with the primary")
     is_outdated = bool(refusal)
     if last is not None and target is not None and refusal:
         if "outdated" not in override:

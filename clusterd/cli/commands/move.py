@@ -165,7 +165,8 @@ def move(
             raise api_error(
                 "E-NOT-STAY",
                 f"the move did not last: {resource} is promoted on {', '.join(after)}",
-                f"clusterctl explain {resource}",
+                f"clusterctl explain {resource}; a replica that lacks changes is"
+                " promoted only with --override outdated",
             )
 
     def where_it_runs(waited: WaitResult) -> str:

@@ -98,6 +98,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="test the PostgreSQL agent with the programs in this directory",
     )
     parser.addoption(
+        "--redis",
+        type=Path,
+        default=Path("/usr/bin"),
+        metavar="DIR",
+        help="test the Redis agent with the valkey-server or redis-server in DIR",
+    )
+    parser.addoption(
         "--planned-seconds",
         type=float,
         default=1200.0,

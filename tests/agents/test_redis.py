@@ -1,12 +1,16 @@
 """The agent `Redis` with real servers on loopback; the tests act as the cluster."""
 
 import contextlib
+import dataclasses
+import hashlib
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -16,6 +20,7 @@ from clusterd.ocf.testing.cluster import Cluster
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
 from tests.loopback import reserve_port
+from tests.redis_programs import redis_server
 
 pytestmark = [
     pytest.mark.process,
@@ -36,15 +41,17 @@ appendonly yes
 appendfsync no
 repl-diskless-sync-delay 0
 """
+SNAPSHOTS, NO_PERSISTENCE = "appendonly no\n", 'appendonly no\nsave ""\n'
 
 
 class Site:
-    def __init__(self, directory):
+    def __init__(self, directory, binary):
         self.directory, self.cluster = directory, Cluster(directory)
         self.cluster.set_available(*NODES)
         self.ports = {each: reserve_port() for each in NODES}
         self.parameters = {
             "members": " ".join(f"{n}=127.0.0.1:{e}" for n, e in self.ports.items()),
+            "binary": binary,
             "password": 'a "b\\ #ü',
         }
         self.running = set()
@@ -87,6 +94,26 @@ class Site:
         for node in nodes:
             os.kill(self.resource(node).pid(), signal.SIGKILL)
         self.must("stop", *nodes)
+
+    @contextlib.contextmanager
+    def suspended(self, *nodes):
+        pids = [self.resource(each).pid() for each in nodes]
+        for each in pids:
+            os.kill(each, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for each in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(each, signal.SIGCONT)
+
+    def alone(self):
+        """Make n1 the only member."""
+        self.parameters["members"] = f"n1=127.0.0.1:{self.ports['n1']}"
+        self.cluster.set_available("n1")
+
+    def recorded(self, field):
+        return set(self.cluster.replication().get(field, "").split())
 
     def monitor_all(self):
         return {node: self.run(node, "monitor") for node in sorted(self.running)}
@@ -148,11 +175,11 @@ class Site:
 
 
 @pytest.fixture
-def new_site():
+def new_site(request):
     with tempfile.TemporaryDirectory(prefix="redis-") as name:
         shutil.chown(name, "redis")
         Path(name).chmod(0o755)
-        built = Site(Path(name))
+        built = Site(Path(name), redis_server(request))
         try:
             yield built
         finally:
@@ -166,6 +193,7 @@ def site(new_site):
     return new_site
 
 
+@pytest.mark.variation
 def test_emptied_primary_is_neither_promoted_nor_copied(site):
     site.crash("n1")
     site.empty("n1")
@@ -183,16 +211,20 @@ def test_emptied_primary_is_neither_promoted_nor_copied(site):
     assert not any(map(site.kept, NODES))
 
 
+@pytest.mark.variation
 def test_empty_replica_waits_after_a_full_outage_and_says_for_whom(site):
     site.crash(*NODES)
     site.empty("n2")
     site.cluster.set_available("n2")
     site.must("start", "n2")
 
-    assert site.reason("n2", 190).endswith("is not promoted; waiting for n1 or n3")
+    reason = site.reason("n2", 190)
+    assert f"n1:{site.data('n1')}" in reason
+    assert reason.endswith("is not promoted; waiting for n1 or n3")
     assert site.cluster.to_promote() == set()
 
 
+@pytest.mark.variation
 def test_primary_with_restored_data_is_not_promoted_over_a_replica(site):
     backup = site.directory / "backup"
     subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
@@ -231,6 +263,7 @@ def test_switchover_loses_no_write_and_a_new_password_restarts_nothing(site):
     assert site.run("n1", "report").stdout.startswith("role=replica\nkeys=2\nlink=up\n")
 
 
+@pytest.mark.variation
 def test_replica_that_cannot_authenticate_is_degraded(site):
     site.cli("n2", "config", "set", "masterauth", "wrong")
     site.cli("n2", "client", "kill", "type", "master")
@@ -250,19 +283,288 @@ def test_disconnected_replica_leaves_the_record(site):
     site.wait("the record", has_left)
 
 
+@pytest.mark.variation
 def test_primary_that_refuses_writes_fails_only_if_a_failover_helps(site):
+    site.parameters["failures"] = "1"
     site.cli("n1", "config", "set", "maxmemory", "1")
     assert site.reason("n1", 191).startswith("not serving: Redis refuses writes: OOM")
-
     site.cli("n1", "config", "set", "maxmemory", "0")
-    site.data("n1").chmod(0o500)
-    site.cli("n1", "config", "set", "save", "3600 1")
-    site.cli("n1", "bgsave")
-    assert "cannot save" in site.reason("n1", 9)
 
+    # The replicas have the same fault, but have not tried to save yet.
+    for node in NODES:
+        site.data(node).chmod(0o500)
+    site.monitor_all()
+    site.cli("n1", "bgsave")
+    site.wait("the error", lambda: "MISCONF" in site.cli("n1", "ping"))
+    assert site.reason("n1", 191).endswith("no other server could do better")
+
+    site.data("n2").chmod(0o700)
+    assert "cannot save" in site.reason("n1", 9)
     site.must("demote", "n1")
+    assert "killing" not in site.run("n1", "stop").stderr
+    site.running.remove("n1")
     site.must("promote", "n2")
-    site.data("n1").chmod(0o700)
+    assert site.holders("first") == {"n2", "n3"}
+
+
+@pytest.mark.variation
+def test_primary_whose_connections_are_in_use_is_not_serving(site):
+    site.parameters["failures"] = "1"
+    site.cli("n1", "config", "set", "maxclients", "8")
+    with contextlib.ExitStack() as clients:
+        for _ in range(8):
+            address = ("127.0.0.1", site.ports["n1"])
+            clients.enter_context(socket.create_connection(address))
+        reason = site.reason("n1", 191)
+        assert site.recorded("connected") == set()
+
+    assert reason.startswith("not serving: ")
+    site.settle("n1")
+
+
+@pytest.mark.variation
+def test_primary_that_is_too_busy_to_respond_keeps_running(site):
+    site.parameters["failures"] = "1"
+    site.cli("n1", "config", "set", "busy-reply-threshold", "60000")
+    script = (
+        "local t = redis.call('time')[1] while redis.call('time')[1] - t < 14 do end"
+    )
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.cli, "n1", "eval", script, "0")
+        time.sleep(1.0)
+        began = time.monotonic()
+        assert site.run("n1", "monitor").code in (8, 191)
+        assert time.monotonic() - began > 8
+
+
+@pytest.mark.variation
+def test_hung_server_with_the_only_copy_keeps_running(new_site):
+    site = new_site
+    site.configure(NO_PERSISTENCE)
+    site.alone()
+    site.parameters["failures"] = "1"
+    site.must("start", "n1")
+    site.must("promote", "n1")
+
+    with site.suspended("n1"):
+        reason = site.reason("n1", 191)
+
+    assert reason.startswith("not serving: Redis does not respond")
+    assert reason.endswith("no other server could do better")
+
+
+@pytest.mark.variation
+def test_demotion_records_only_the_replicas_that_have_all_writes(site):
+    with site.suspended("n3"):
+        assert site.cli("n1", "set", "second", "1") == "OK"
+        site.must("demote", "n1")
+    assert site.recorded("synchronous") == {"n2"}
+
+    site.must("promote", "n2")
+    site.settle("n2")
+    with site.suspended("n1", "n3"):
+        assert site.cli("n2", "set", "third", "1") == "OK"
+        site.wait(
+            "the lag",
+            lambda: site.run("n2", "monitor") and not site.recorded("connected"),
+        )
+        site.must("demote", "n2")
+    assert site.recorded("synchronous") == set()
+
+
+@pytest.mark.variation
+def test_leaving_primary_waits_for_a_replica_that_has_stalled(site):
+    site.cluster.set_available("n2", "n3")
+    with ThreadPoolExecutor() as pool:
+        with site.suspended("n2", "n3"):
+            assert site.cli("n1", "set", "second", "1") == "OK"
+            demotion = pool.submit(site.must, "demote", "n1")
+            time.sleep(8.0)
+        demotion.result()
+
+    assert "n2" in site.recorded("synchronous")
+    assert "n2" in site.holders("second")
+
+
+@pytest.mark.variation_except("no-persistence")
+@pytest.mark.parametrize(
+    "persistence", [NO_PERSISTENCE, SNAPSHOTS], ids=["no-persistence", "snapshots"]
+)
+def test_server_keeps_its_data_over_a_stop_and_over_a_lost_lease(new_site, persistence):
+    site = new_site
+    site.configure(persistence)
+    site.alone()
+    site.must("start", "n1")
+    site.must("promote", "n1")
+    site.write("n1", "first")
+
+    for action in ("demote", "stop", "start", "promote"):
+        site.must(action, "n1")
+    site.write("n1", "second")
+    os.kill(site.resource("n1").pid(), signal.SIGTERM)  # As the guard does.
+    for action in ("demote", "stop"):
+        resource = site.resource("n1")
+        teardown = {**resource.extra, "CLUSTERD_TEARDOWN": "1"}
+        assert dataclasses.replace(resource, extra=teardown).run(action).code == 0
+    site.must("start", "n1")
+    site.must("promote", "n1")
+
+    assert site.holders("first") == site.holders("second") == {"n1"}
+    left = [each.name for each in site.data("n1").iterdir()]
+    assert left == (["dump.rdb"] if persistence == SNAPSHOTS else [])
+
+
+def test_old_snapshots_on_all_servers_are_promoted_only_by_override(new_site):
+    site = new_site
+    site.configure(SNAPSHOTS)
+    site.bootstrap()
+    site.cli("n1", "save")
+    site.write("n1", "second")
+    site.crash(*NODES)
+    site.must("start", *NODES)
+    site.must("stop", "n1")  # The snapshot of this exit is as old as the other.
+    site.must("start", "n1")
+
+    assert "old snapshot; to use it anyway" in site.run("n1", "promote").reason
+    site.monitor_all()
+    site.monitor_all()
+    assert site.recorded("outdated") == set(NODES)
+
+    site.cluster.set_available(*NODES, forced="n1")
+    site.must("promote", "n1")
+    site.settle("n1")
+    assert site.holders("first") == set(NODES)
+
+
+@pytest.mark.variation
+def test_replica_succeeds_a_primary_that_returns_with_an_old_snapshot(new_site):
+    site = new_site
+    site.configure(SNAPSHOTS)
+    site.bootstrap()
+    site.cli("n1", "save")
+    site.monitor_all()
+    site.write("n1", "second")
+    site.crash("n1")
+    site.must("start", "n1")
+
+    assert site.cluster.to_promote() == {"n2", "n3"}
+    site.must("promote", "n2")
+    site.settle("n2")
+    site.wait("the copy", lambda: site.holders("second") == set(NODES))
+
+
+@pytest.mark.variation
+def test_data_from_before_a_planned_stop_is_promoted_only_by_override(site):
+    backup = site.directory / "backup"
+    subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
+    site.must("demote", "n1")
+    site.must("stop", *NODES)
+    shutil.rmtree(site.data("n1"))
+    backup.rename(site.data("n1"))
+    site.must("start", "n1")
+
+    assert "--override outdated" in site.run("n1", "promote").reason
+
+
+@pytest.mark.variation
+def test_persistent_data_is_not_replaced_by_an_empty_primary(site):
+    def is_refused():
+        site.must("start", *NODES)
+        site.monitor_all()
+        return not site.cluster.to_promote() and site.run("n1", "promote").code == 1
+
+    site.must("stop", *NODES)
+    for node in NODES:
+        site.empty(node)
+    assert is_refused()
+
+    site.must("stop", *NODES)
+    site.configure(NO_PERSISTENCE)
+    assert is_refused()
+    assert f"there was some in n1:{site.data('n1')}" in site.reason("n1", 190)
+
+    (site.directory / "memory/.record").unlink()  # As when the clone is renamed.
+    assert is_refused()
+    site.cluster.forget("memory-r1-data")
+    site.must("promote", "n1")
+
+
+@pytest.mark.variation
+def test_only_the_latest_kept_directories_remain(site):
+    old = [site.data("n1") / f"clusterd-kept-2020010{e}T000000Z" for e in "1234"]
+    for each in (*old, site.data("n1") / "clusterd-kept-by-hand"):
+        each.mkdir()
+    for node in ("n2", "n3"):
+        site.cli(node, "replicaof", "127.0.0.1", "0")
+    site.cli("n1", "set", "second", "1")
+    site.crash("n1")
+    site.must("promote", "n2")
+    site.must("start", "n1")
+    site.settle("n2")
+
+    *earlier, new, other = site.kept("n1")
+    assert (earlier, other.name) == (old[2:], "clusterd-kept-by-hand")
+    assert any(b"second" in each.read_bytes() for each in new.glob("*/*.aof"))
+
+
+def test_start_names_what_is_wrong_with_the_configuration(new_site):
+    site, file = new_site, new_site.directory / "n1.conf"
+    site.alone()
+    site.running.add("n1")
+    correct = file.read_text()
+
+    file.write_text(correct.replace(f"dir {site.data('n1')}", "dir ./"))
+    checked = site.resource("n1").run("validate-all", level=10)
+    assert f"{file}:2: set `dir`" in checked.reason
+    assert site.run("n1", "start").reason == checked.reason
+
+    file.write_text(correct)
+    shutil.chown(site.data("n1"), "root")
+    assert "cannot write to" in site.run("n1", "start").reason
+    shutil.chown(site.data("n1"), "redis")
+
+    file.write_text(f"{correct}unixsocket {site.directory}/missing/socket\n")
+    assert "Unix socket" in site.run("n1", "start").reason
+
+
+def test_directory_of_a_socket_in_run_is_created(new_site):
+    directory = Path(f"/run/{new_site.directory.name}")
+    new_site.alone()
+    new_site.configure(f"unixsocket {directory}/socket\n")
+    try:
+        new_site.must("start", "n1")
+        assert (directory / "socket").is_socket()
+    finally:
+        shutil.rmtree(directory, ignore_errors=True)
+
+
+@pytest.mark.variation_except(">old")
+@pytest.mark.parametrize("rule", [">old", "nopass"])
+def test_password_overrides_a_line_for_the_default_user(new_site, rule):
+    site = new_site
+    site.alone()
+    site.configure(f"user default on {rule} ~* &* +@all\n")
+
+    site.must("start", "n1")
+
+    assert site.cli("n1", "acl", "users") == "default"
+    assert site.cli("n1", "auth", "old").startswith("WRONGPASS")
+
+
+@pytest.mark.variation
+def test_acl_file_with_another_password_is_named_before_a_restart(new_site):
+    site, file = new_site, new_site.directory / "users.acl"
+    digest = hashlib.sha256(site.parameters["password"].encode()).hexdigest()
+    file.write_text(f"user default on #{digest} ~* &* +@all\n")
+    site.alone()
+    site.configure(f"aclfile {file}\n")
+    site.must("start", "n1")
+    site.must("promote", "n1")
+
+    site.parameters["password"] = "changed"  # noqa: S105
+
+    assert f"`user default` in {file}" in site.reason("n1", 191)
+    assert str(file) in site.resource("n1").run("validate-all", level=10).reason
 
 
 @pytest.mark.long
@@ -273,6 +575,7 @@ def test_frozen_primary_fails_and_its_demotion_ends_it(site):
     assert site.run("n1", "monitor").code == 9
     site.must("demote", "n1")
     assert site.run("n1", "monitor").code == 7
+    assert site.recorded("synchronous") == {"n2", "n3"}
 
 
 @pytest.mark.long
@@ -284,6 +587,7 @@ def test_server_that_was_promoted_by_hand_fails_at_once(site):
     site.settle("n1")
 
 
+@pytest.mark.variation
 def test_failover_right_after_a_flush_needs_no_operator(site):
     backup = site.directory / "backup"
     subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
@@ -308,9 +612,10 @@ def test_failover_right_after_a_flush_needs_no_operator(site):
     assert not site.kept("n3")
 
 
+@pytest.mark.variation
 def test_without_persistence_no_old_snapshot_is_promoted(new_site):
     site = new_site
-    site.configure('appendonly no\nsave ""\n')
+    site.configure(NO_PERSISTENCE)
     site.bootstrap()
     site.cli("n2", "save")
     site.write("n1", "second")
@@ -338,7 +643,7 @@ def test_without_persistence_no_old_snapshot_is_promoted(new_site):
 @pytest.mark.long
 def test_without_persistence_a_promotion_outlasts_a_frozen_replica(new_site):
     site = new_site
-    site.configure('appendonly no\nsave ""\n')
+    site.configure(NO_PERSISTENCE)
     site.bootstrap()
     site.crash("n1")
     os.kill(site.resource("n3").pid(), signal.SIGSTOP)
@@ -351,6 +656,7 @@ def test_without_persistence_a_promotion_outlasts_a_frozen_replica(new_site):
     assert site.holders("first") == {"n2"}
 
 
+@pytest.mark.variation
 def test_promotion_waits_for_a_replica_that_it_cannot_compare(site):
     site.cli("n3", "config", "set", "requirepass", "other")
     assert site.reason("n2", 190).startswith("cannot fail over: cannot query n3: WRONG")
@@ -391,6 +697,7 @@ def loading_primary(site, *restarted):
             site.crash("n1")
 
 
+@pytest.mark.variation
 def test_connected_replica_is_promoted_while_the_primary_loads_its_data(site):
     with loading_primary(site):
         site.must("promote", "n2")
@@ -411,6 +718,7 @@ def test_restarted_replica_waits_for_a_server_that_loads_its_data(site):
     site.must("promote", "n2")
 
 
+@pytest.mark.variation
 def test_replica_that_cannot_save_is_promoted_last_or_not_at_all(site):
     def scores():
         site.run("n2", "monitor")
@@ -429,6 +737,7 @@ def test_replica_that_cannot_save_is_promoted_last_or_not_at_all(site):
     assert scores()["n2"] == scores()["n3"]
 
 
+@pytest.mark.variation
 def test_source_is_preferred_to_a_position_but_not_to_newer_data(site):
     site.must("stop", "n3")
     site.monitor_all()
@@ -453,6 +762,7 @@ def test_source_is_preferred_to_a_position_but_not_to_newer_data(site):
     assert [len(site.kept(each)) for each in NODES] == [1, 1, 0]
 
 
+@pytest.mark.variation
 def test_first_promotion_waits_for_a_choice_among_servers_with_data(new_site):
     site = new_site
     site.must("start", "n2", "n3")
@@ -500,6 +810,7 @@ def restart_from_snapshot(site):
     return site.run("n1", "start")
 
 
+@pytest.mark.variation
 def test_first_start_refuses_to_ignore_a_snapshot(site):
     (site.directory / "memory/.record").unlink()
     snapshot = site.data("n1") / "dump.rdb"
@@ -526,6 +837,7 @@ def test_later_start_keeps_an_ignored_snapshot(site):
     assert site.kept("n1") == [kept]
 
 
+@pytest.mark.variation
 def test_data_from_before_the_last_promotion_is_recorded_as_outdated(site):
     backup = site.directory / "backup"
     subprocess.run(["cp", "-a", site.data("n2"), backup], check=True)

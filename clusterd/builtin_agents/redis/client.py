@@ -34,7 +34,12 @@ class Client:
     """One connection. Its methods raise NoResponse or ErrorReply."""
 
     def __init__(
-        self, host: str, port: int, passwords: Sequence[str], seconds: float
+        self,
+        host: str,
+        port: int,
+        passwords: Sequence[str],
+        seconds: float,
+        account: str = "",
     ) -> None:
         """Log in with the first password that works; each reply may take `seconds`."""
         try:
@@ -48,7 +53,7 @@ class Client:
         self._stream = self._socket.makefile("rb")
         self._is_selected = False
         try:
-            self.password = self._log_in(passwords)
+            self.password = self._log_in(passwords, account)
         except Failed:
             self.close()
             raise
@@ -96,7 +101,7 @@ class Client:
             return server
         self.select()
         position = Position.parse("".join(self.call("GET", KEY)))
-        is_persistent = server.info["aof_enabled"] == "1" or bool(self.setting("save"))
+        is_persistent = server.has_aof or bool(self.setting("save"))
         return Server(server.info, position, is_persistent)
 
     def select(self) -> None:
@@ -105,14 +110,15 @@ class Client:
             self.call("SELECT", int(self.setting("databases")) - 1)
             self._is_selected = True
 
-    def _log_in(self, passwords: Sequence[str]) -> str:
+    def _log_in(self, passwords: Sequence[str], account: str) -> str:
+        command = ("AUTH", account) if account else ("AUTH",)
         for each in passwords[:-1]:
             try:
-                self.call("AUTH", each)
+                self.call(*command, each)
             except ErrorReply:
                 continue
             return each
-        self.call("AUTH", passwords[-1])
+        self.call(*command, passwords[-1])
         return passwords[-1]
 
     def _read(self) -> list[str]:

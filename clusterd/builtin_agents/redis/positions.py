@@ -45,16 +45,26 @@ class Term(NamedTuple):
     base: Position = NONE
     stream: str = ""
     """The primary's replication ID; empty until its first monitor."""
+    reached: int = 0
+    """A serial that the primary and all recorded replicas have had."""
 
     @classmethod
     def parse(cls, text: str) -> "Term":
         """Read the `data` of the replication record, which is empty at first."""
         number, *words = text.split() or ["0"]
-        return cls(int(number), Position.parse(" ".join(words[:3])), "".join(words[3:]))
+        stream, reached = [*words[3:], "", ""][:2]
+        base = Position.parse(" ".join(words[:3]))
+        return cls(int(number), base, stream, int(reached or 0))
 
     def __str__(self) -> str:
         """Format the `data` of the replication record."""
-        return f"{self.number} {self.base} {self.stream}".rstrip()
+        reached = self.reached if self.stream and self.reached else ""
+        return f"{self.number} {self.base} {self.stream} {reached}".rstrip()
+
+    @property
+    def oldest(self) -> Position:
+        """The position below which a recorded server has lost data."""
+        return Position(self.number, self.reached) if self.reached else self.base
 
 
 class Server(NamedTuple):
@@ -80,6 +90,11 @@ class Server(NamedTuple):
     def is_linked(self) -> bool:
         """Whether it is a replica that receives the writes of its source."""
         return self.info.get("master_link_status") == "up"
+
+    @property
+    def has_aof(self) -> bool:
+        """Whether it appends each write to a file."""
+        return self.info["aof_enabled"] == "1"
 
     @property
     def can_save(self) -> bool:

@@ -4,6 +4,7 @@ import re
 import time
 from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 
 from clusterd.builtin_agents.redis.client import (
     Client,
@@ -16,17 +17,19 @@ from clusterd.builtin_agents.redis.instance import (
     LOW_SCORE,
     NOWHERE,
     Instance,
+    run_as,
 )
 from clusterd.builtin_agents.redis.positions import NONE, Server, Term, first_primary
-from clusterd.ocf.command import run_command
+from clusterd.builtin_agents.redis.shutdown import is_leftover
 from clusterd.ocf.faults import IN_PROGRESS, NO_FAILOVER, Failed
 from clusterd.ocf.journal import log_warning
-from clusterd.ocf.launch import owner
+from clusterd.ocf.memory import Memory
 from clusterd.ocf.replication import Record, mark_outdated
 from clusterd.ocf.safe_files import open_file
 
 KEPT_PREFIX = "clusterd-kept-"
-LEFTOVER = "this server has no persistence, and has loaded an old snapshot"
+_KEPT_NAME = re.compile(rf"{KEPT_PREFIX}\d{{8}}T\d{{6}}Z")
+_KEPT_MAX = 3
 _LINK_FILES = """
 rm -rf "$0.new" && mkdir "$0.new" || exit
 for each; do [ ! -e "$each" ] || cp -al "$each" "$0.new" || exit; done
@@ -47,7 +50,7 @@ def protect_snapshot(
     With `appendonly yes`, Redis starts empty if it has no append-only file. Before the
     first promotion, this ends the server and raises Failed: it could be promoted.
     """
-    if own.info["aof_enabled"] != "1" or own.keys or own.position != NONE:
+    if not own.has_aof or own.keys or own.position != NONE:
         return
     directory = client.setting("dir")
     snapshot = f"{directory}/{client.setting('dbfilename')}"
@@ -75,15 +78,13 @@ def _has_keys(snapshot: str) -> bool:
     return is_large or bool(_FIRST_DATABASE.search(head[:-_CHECKSUM_BYTES]))
 
 
-def note_leftover(instance: Instance, own: Server) -> None:
-    """Remember it if a new server without persistence has loaded a snapshot."""
-    if not own.is_persistent and own.position != NONE:
-        instance.remember("leftover", str(own.position))
-
-
-def is_leftover(instance: Instance, own: Server) -> bool:
-    """Tell whether a server without persistence still has an old snapshot's data."""
-    return bool(instance.recall("leftover") == str(own.position))
+def lost_writes(instance: Instance, own: Server, term: Term) -> str:
+    """Say why the server may lack writes that it once had, if anything shows that."""
+    if is_leftover(instance, own, term):
+        return "it has loaded an old snapshot"
+    if NONE < own.position < term.oldest:
+        return "its data is older than the cluster has recorded"
+    return ""
 
 
 def elect_first_primary(
@@ -94,6 +95,10 @@ def elect_first_primary(
     servers[instance.node] = own
     for node, why in sorted(_unknown(servers, errors).items()):
         return "", f"the first promotion waits for {node}: {why}"
+    if not any(each.keys or each.position != NONE for each in servers.values()) and (
+        why := Memory(instance.call).missing_data()
+    ):
+        return "", why
     return first_primary({node: servers[node] for node in instance.members}, source)
 
 
@@ -144,7 +149,7 @@ def rehearse(instance: Instance, record: Record) -> list[str]:
 
 
 def is_all_data_gone(instance: Instance, own: Server) -> bool:
-    """Tell whether every member runs as an empty replica without persistence."""
+    """Tell whether all members run empty, and none has ever had persistence."""
 
     def is_blank(server: Server) -> bool:
         has_data = server.keys or server.position != NONE or server.is_loading
@@ -153,7 +158,9 @@ def is_all_data_gone(instance: Instance, own: Server) -> bool:
     if not is_blank(own):
         return False
     peers, errors = instance.servers(instance.peers)
-    return not errors and all(map(is_blank, peers.values()))
+    if errors or not all(map(is_blank, peers.values())):
+        return False
+    return not Memory(instance.call).data_locations()
 
 
 def update_score(
@@ -163,22 +170,21 @@ def update_score(
     if not own.can_save and _refuses_writes(client):
         instance.set_score(0)
         return "Redis cannot save its data, so it is not promoted"
-    why = ""
+    why, term = "", Term.parse(record.data)
+    is_recorded = instance.node in (record.primary, *record.synchronous)
     if not record.revision:
         node, why = elect_first_primary(instance, own, source)
         is_eligible = node == instance.node
-    elif is_leftover(instance, own):
-        peers, _ = instance.servers({record.primary} - {instance.node})
-        has_primary = any(each.is_primary for each in peers.values())
-        is_eligible = not has_primary and report_outdated(instance, record)
+    elif is_recorded and lost_writes(instance, own, term):
+        is_eligible = _offer_for_override(instance, own, record)
     elif loading := _awaited_load(instance, own, record):
         # A promotion that waits too long fails, and this server would load again too.
         why, is_eligible = f"waiting until {loading} has loaded its data", False
     else:
         is_eligible = (
-            own.has_cluster_data(Term.parse(record.data))
+            own.has_cluster_data(term)
             or is_all_data_gone(instance, own)
-            or _offer_for_override(instance, own, record)
+            or (own.keys > 0 and _offer_for_override(instance, own, record))
         )
     score = FULL_SCORE if own.can_save else LOW_SCORE
     instance.set_score(score if is_eligible else 0)
@@ -195,19 +201,24 @@ def _refuses_writes(client: Client) -> bool:
 
 
 def _offer_for_override(instance: Instance, own: Server, record: Record) -> bool:
-    """Tell whether an override may promote a server that has no position.
+    """Tell whether an override may promote a server whose data is in doubt.
 
-    A flush or an eviction removes the position on all servers. If they all crash before
-    the primary writes the next one, none can show that it has the cluster's data.
-    This first records the server as outdated, so that only an override promotes it.
+    It has gone back, or has no position: a flush or an eviction removes that on all
+    servers. Unless another server can do better, this first records the server as
+    outdated, so that only an override promotes it.
     """
-    if own.is_loading or not own.keys:
-        return False
     recorded, term = {record.primary, *record.synchronous}, Term.parse(record.data)
+
+    def is_better(peer: Server) -> bool:
+        if peer.is_primary or peer.is_loading:
+            return True
+        is_newer = own.position == NONE or peer.is_ahead_of(own)
+        return is_newer and peer.has_cluster_data(term)
+
+    if own.is_loading:
+        return False
     peers, _ = instance.servers(recorded - record.outdated - {instance.node})
-    if any(
-        e.is_primary or e.is_loading or e.has_cluster_data(term) for e in peers.values()
-    ):
+    if any(map(is_better, peers.values())):
         return False
     return instance.node not in recorded or report_outdated(instance, record)
 
@@ -253,26 +264,31 @@ def follow(instance: Instance, client: Client, own: Server, record: Record) -> s
 
 def _promotion_obstacle(instance: Instance, own: Server, record: Record) -> str:
     """Say why a replica without a primary is not promoted; empty if it can be."""
-    if is_leftover(instance, own):
-        return f"{LEFTOVER}, so only an override promotes it"
-    if own.has_cluster_data(Term.parse(record.data)):
+    term = Term.parse(record.data)
+    if why := lost_writes(instance, own, term):
+        return f"{why}, so only an override promotes it"
+    if own.has_cluster_data(term):
         return ""
     if instance.recall("score"):
         why = "it has data but no position, so only an override promotes it"
         return why if own.keys else ""
+    memory = Memory(instance.call)
+    if not own.is_persistent and (why := memory.missing_data()):
+        peers, errors = instance.servers(instance.peers)
+        if not errors and not any(each.keys for each in (own, *peers.values())):
+            return why
+    places = ", ".join(memory.data_locations())
+    where = f" (last seen in {places})" if places else ""
     others = sorted({record.primary, *record.synchronous} - {instance.node})
     waits = f"; waiting for {' or '.join(others)}" if others else ""
-    return f"it does not have the cluster's data, so it is not promoted{waits}"
+    return f"it does not have the cluster's data{where}, so it is not promoted{waits}"
 
 
 def _keep_data(instance: Instance, client: Client, own: Server, primary: str) -> None:
     """Keep the server's files, before the primary's data replaces them."""
     if instance.recall("kept") == str(own.position):
         return
-    if (
-        own.info["aof_enabled"] != "1"
-        and own.info["rdb_changes_since_last_save"] != "0"
-    ):
+    if not own.has_aof and own.info["rdb_changes_since_last_save"] != "0":
         client.call("SAVE")
     target = _keep_files(instance, client)
     instance.remember("kept", str(own.position))
@@ -280,20 +296,23 @@ def _keep_data(instance: Instance, client: Client, own: Server, primary: str) ->
 
 
 def _keep_files(instance: Instance, client: Client) -> str:
-    """Link the server's files into a new directory, and return its path."""
+    """Link the server's files into a new directory, and return its path.
+
+    Only the latest directories are kept, so that failovers cannot fill the disk.
+    """
     directory = client.setting("dir")
     names = map(client.setting, ("dbfilename", "appenddirname", "appendfilename"))
     target = (
         f"{directory}/{KEPT_PREFIX}{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
     )
     files = (f"{directory}/{each}" for each in names if each)
-    _run(instance, "sh", "-c", _LINK_FILES, target, *files)
+    kept = (e for e in Path(directory).iterdir() if _KEPT_NAME.fullmatch(e.name))
+    surplus = sorted({*map(str, kept)} - {target}, reverse=True)[_KEPT_MAX - 1 :]
+    try:
+        run_as(instance.call, instance.user, "sh", "-c", _LINK_FILES, target, *files)
+        for each in surplus:
+            log_warning(f"deleting {each}, because only {_KEPT_MAX} copies are kept")
+            run_as(instance.call, instance.user, "rm", "-rf", each)
+    except Failed as error:
+        raise Failed(f"cannot keep the server's data: {error}") from None
     return target
-
-
-def _run(instance: Instance, *argv: str) -> None:
-    """Run a command as the server's user, who controls these paths."""
-    seconds = instance.call.remaining(reserve=10.0)
-    done = run_command(argv, seconds, account=owner(instance.user))
-    if done.status:
-        raise Failed(f"cannot keep the server's data: {' '.join(done.output.split())}")

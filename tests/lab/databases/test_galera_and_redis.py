@@ -20,6 +20,7 @@ from tests.lab.databases.howto_kinds import (
     SMALL_MARIADB,
 )
 from tests.lab.databases.managers import Clusterd
+from tests.lab.databases.redis_lag import stalled_replicas
 from tests.lab.databases.site import empty_site, running_site
 from tests.lab.howto.debian_cluster import form_cluster
 from tests.lab.howto.page import TIMEOUT, follow, scripts, section, shell
@@ -133,6 +134,14 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             history = shell(site.primary(), "clusterctl history")
             assert "failed on" not in history[history.index("system shutdown") :]
 
+        def replicas_lag():
+            site.await_whole()
+            with stalled_replicas(site) as primary:
+                standby = f"clusterctl standby {primary.name} --dry-run 2>&1"
+                shell(primary, f"until {standby} | grep -q outdated; do sleep 1; done")
+                shell(primary, "clusterctl resource restart db --yes --wait")
+                assert site.result().lost == 0
+
         def all_fail():
             """Let the last primary return empty, with only an empty replica."""
             site.await_whole()
@@ -157,6 +166,7 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             "all-fail": all_fail,
             "primary-fails": primary_fails,
             "primary-reboots": primary_reboots,
+            "replicas-lag": replicas_lag,
         }
         follow_page(REDIS_PAGE, site.hosts, hooks)
 

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
 from clusterd.builtin_agents.postgresql.access import is_role_correct, update_role
@@ -12,7 +13,7 @@ from clusterd.builtin_agents.postgresql.archive import (
 )
 from clusterd.builtin_agents.postgresql.installation import missing_program
 from clusterd.builtin_agents.postgresql.instance import ROLE, Instance, in_parallel
-from clusterd.builtin_agents.postgresql.settings import own_settings
+from clusterd.builtin_agents.postgresql.settings import own_settings, port_conflict
 from clusterd.builtin_agents.postgresql.status import ServerStatus
 from clusterd.builtin_agents.postgresql.wal import Lineage
 from clusterd.ocf.faults import NO_FAILOVER, NOT_SERVING, Failed
@@ -29,9 +30,12 @@ _SHARED = f"""
             netmask, auth_method, options), ';' ORDER BY ordinality))
         FROM pg_hba_file_rules() WITH ORDINALITY
         WHERE user_name != '{{{ROLE}}}' AND database != '{{replication}}'),
-    'archives', current_setting('archive_mode') != 'off'
+    'archives', current_setting('archive_mode') != 'off',
+    'synced_slots', ARRAY(SELECT slot_name FROM pg_replication_slots AS slot
+        WHERE NOT temporary AND to_jsonb(slot)
+            @> '{{"synced": true, "invalidation_reason": null}}')
 """  # noqa: S608  # Only constants.
-"""What should be equal on all members."""
+"""What the primary compares with its replicas."""
 PENDING = """(SELECT string_agg(DISTINCT name, ', ' ORDER BY name)
     FROM pg_file_settings JOIN pg_settings USING (name)
     WHERE error IS NOT NULL AND context = 'postmaster' AND source != 'command line')"""
@@ -43,17 +47,21 @@ SELECT json_build_object({_SHARED},
         WHERE source = 'command line'),
     'files', (SELECT md5(string_agg(name || setting, ';')) FROM pg_file_settings
         WHERE name !~ '^(primary_|synchronous_standby)'),
-    'bad_rule', (SELECT min(concat(line_number, ': ', error)) FROM pg_hba_file_rules()
-        WHERE error IS NOT NULL),
+    'bad_rule', (SELECT min(concat(
+            coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')),
+            ':', line_number, ': ', error))
+        FROM pg_hba_file_rules() AS rule WHERE error IS NOT NULL),
     'is_superuser', current_setting('is_superuser') = 'on',
     'may_alter', current_setting('allow_alter_system', true) IS DISTINCT FROM 'off',
     'unarchived', (SELECT last_failed_wal FROM pg_stat_archiver
         WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
     'restore_command', current_setting('restore_command'),
-    'logical_slots', (SELECT string_agg(slot_name, ', ' ORDER BY slot_name)
+    'logical_slots', (SELECT json_object_agg(slot_name,
+            to_jsonb(slot) @> '{{"failover": true}}')
         FROM pg_replication_slots AS slot WHERE slot_type = 'logical' AND NOT temporary
         AND NOT (pg_is_in_recovery()
             AND (active OR to_jsonb(slot) @> '{{"synced": true}}'))),
+    'can_sync_slots', current_setting('sync_replication_slots', true) IS NOT NULL,
     'xid_age', (SELECT max(age(datfrozenxid)) FROM pg_database))
 """  # noqa: S608  # Only constants.
 
@@ -96,9 +104,10 @@ def _findings(
     if (level := status.settings["synchronous_commit"]) not in ("on", "remote_apply"):
         yield f"`synchronous_commit` is {level}, so a failover can lose commits"
     if local["bad_rule"]:
-        yield f"it could not restart: {status.settings['hba_file']}:{local['bad_rule']}"
+        yield f"it could not restart: {local['bad_rule']}"
     yield from _pending_restart(instance, local)
-    yield from _logical_slots(instance, status, local["logical_slots"])
+    if status.is_standby and local["logical_slots"]:
+        yield from _leftover_slots(instance, record, local["logical_slots"])
     # A replica needs no connection to a lost primary, and must not wait for one.
     peers = record.connected if status.is_standby else status.streaming(instance)
     reached, errors = in_parallel(
@@ -107,7 +116,10 @@ def _findings(
     for node, error in sorted(errors.items()):
         yield f"{NO_FAILOVER}cannot query {node}: {error}"
     if not status.is_standby:
-        yield from _differences(instance, local, reached)
+        query = f"SELECT json_build_object({_SHARED})"
+        replicas, _ = in_parallel(lambda node: instance.query(query, node), reached)
+        yield from _unsynchronized_slots(instance, local, replicas)
+        yield from _differences(local, replicas)
         yield from _primary_warnings(instance, record, local)
     elif name := instance.recall("unarchived"):
         marker = f"pg_wal/archive_status/{name}.ready"
@@ -119,21 +131,47 @@ def _findings(
             )
 
 
-def _logical_slots(
-    instance: Instance, status: ServerStatus, slots: str | None
+def _unsynchronized_slots(
+    instance: Instance, local: Mapping[str, Any], replicas: Mapping[str, Any]
 ) -> Iterator[str]:
-    """Warn of the slots that a new primary would lack, or that it lacks now."""
-    if slots and status.is_standby:
+    """Warn of the primary's logical slots that a successor would lack."""
+    synced = [set(each["synced_slots"]) for each in replicas.values()] or [set()]
+    lost = set(local["logical_slots"] or ()) - set.intersection(*synced)
+    if not (lost and instance.peers and instance.options.warn_logical_slots):
+        return
+    remedy = (
+        "to keep them, give them the option `failover`, and turn on"
+        " `sync_replication_slots` and `hot_standby_feedback`; "
+    )
+    yield (
+        "a failover or switchover would lose the logical replication slots:"
+        f" {', '.join(sorted(lost))}; their subscribers must then be resynchronized;"
+        f" {remedy if local['can_sync_slots'] else ''}to accept that, set"
+        " `warn_logical_slots=no`"
+    )
+
+
+def _leftover_slots(
+    instance: Instance, record: Record, slots: Mapping[str, bool]
+) -> Iterator[str]:
+    """Warn of a former primary's logical slots that its successor lacks.
+
+    `slots` tells whether each is a failover slot. If the successor has that one, it is
+    dropped here, because its name would stop the synchronization of all slots.
+    """
+    taken_over: set[str] = set()
+    if any(slots.values()):
+        with suppress(Failed):  # There may be no primary yet.
+            known = instance.upstream(record).slots
+            taken_over = {name for name in known if slots.get(name)}
+    for name in sorted(taken_over):
+        log_info(f"dropping the slot {name}, which {record.primary} has taken over")
+        instance.sql(f"SELECT pg_drop_replication_slot('{name}')")
+    if unused := ", ".join(sorted(slots.keys() - taken_over)):
         yield (
-            f"this replica has unused logical replication slots: {slots}; subscribers"
+            f"this replica has unused logical replication slots: {unused}; subscribers"
             " of the primary get no changes from them, so resynchronize those, and drop"
             " the slots here"
-        )
-    elif slots and instance.peers and instance.options.warn_logical_slots:
-        yield (
-            "a failover or switchover would lose the logical replication slots:"
-            f" {slots}; their subscribers must then be resynchronized; to accept that,"
-            " set `warn_logical_slots=no`"
         )
 
 
@@ -153,6 +191,8 @@ def _pending_restart(instance: Instance, local: Mapping[str, Any]) -> Iterator[s
 def _changed_overrides(instance: Instance, running: Mapping[str, str]) -> str:
     try:
         wanted = own_settings(instance)
+        if conflict := port_conflict(instance, instance.files.setting("port")):
+            return conflict
     except Failed as error:
         return f"it could not restart: {error}"
     changed = [
@@ -168,11 +208,7 @@ def _changed_overrides(instance: Instance, running: Mapping[str, str]) -> str:
     return f"a restart is needed for {', '.join(changed)}" if changed else ""
 
 
-def _differences(
-    instance: Instance, local: Mapping[str, Any], replicas: Mapping[str, object]
-) -> Iterator[str]:
-    query = f"SELECT json_build_object({_SHARED})"
-    found, _ = in_parallel(lambda node: instance.query(query, node), replicas)
+def _differences(local: Mapping[str, Any], found: Mapping[str, Any]) -> Iterator[str]:
     if nodes := sorted(n for n, e in found.items() if e["rules"] != local["rules"]):
         yield (
             f"pg_hba.conf on {', '.join(nodes)} has other rules than here, so a"

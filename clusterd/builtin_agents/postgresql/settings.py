@@ -9,7 +9,7 @@ import shutil
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from clusterd.builtin_agents.postgresql.installation import LIMITS
+from clusterd.builtin_agents.postgresql.installation import LIMITS, MANAGED
 from clusterd.builtin_agents.postgresql.instance import (
     PORT,
     Instance,
@@ -40,8 +40,9 @@ def replica_settings(instance: Instance, source: str) -> dict[str, str]:
     """Return the settings of a server that follows `source`, if that is a peer."""
     name = replica_name(instance.node)
     where = instance.endpoint(source) if source in instance.peers else _NO_PRIMARY
+    login = f"{instance.login(source)} dbname=postgres"  # For `sync_replication_slots`.
     return {
-        "primary_conninfo": f"{instance.login(source)} application_name={name} {where}",
+        "primary_conninfo": f"{login} application_name={name} {where}",
         "primary_slot_name": name,
         STANDBY_NAMES: NOBODY,
     }
@@ -52,10 +53,12 @@ def redirected(conninfo: str, endpoint: str) -> dict[str, str]:
     return {"primary_conninfo": f"{conninfo.rpartition(' host=')[0]} {endpoint}"}
 
 
-def alter_system(instance: Instance, values: Mapping[str, str], node: str = "") -> None:
+def alter_system(
+    instance: Instance, values: Mapping[str, str], node: str = "", seconds: float = 0.0
+) -> None:
     """Change settings of a running server, which loads them soon. Raises Failed."""
     changes = (f"ALTER SYSTEM SET {k} = {_quoted(v)};" for k, v in values.items())
-    instance.sql(f"{''.join(changes)} SELECT pg_reload_conf()", node)
+    instance.sql(f"{''.join(changes)} SELECT pg_reload_conf()", node, seconds=seconds)
 
 
 def write_settings(instance: Instance, values: Mapping[str, str]) -> None:
@@ -107,11 +110,9 @@ def own_settings(instance: Instance, *limits: Mapping[str, int]) -> dict[str, st
         raise Failed("replication needs `wal_level = replica` or `logical`")
     if Path(found["data_directory"]).resolve() != files.data:
         raise Failed(f"{files.config} has a `data_directory` other than {files.data}")
-    if not member.port and found["port"] != str(PORT):
-        raise Failed(
-            f"PostgreSQL is configured for port {found['port']}; put that in parameter"
-            f" `members`, as in {instance.node}=ADDRESS:{found['port']}"
-        )
+    # Later, the port stays the same whatever the files say.
+    if not files.has(MANAGED) and (conflict := port_conflict(instance, found["port"])):
+        raise Failed(conflict)
     values = {
         "port": str(member.port or PORT),
         "hot_standby": "on",
@@ -128,6 +129,16 @@ def own_settings(instance: Instance, *limits: Mapping[str, int]) -> dict[str, st
         if (needed := max(each[name] for each in limits)) > int(found[name]):
             values[name] = str(needed)
     return values
+
+
+def port_conflict(instance: Instance, configured: str) -> str:
+    """Say if the server's files have a port, but `members` gives it the default one."""
+    if instance.members[instance.node].port or configured == str(PORT):
+        return ""
+    return (
+        f"PostgreSQL is configured for port {configured}; put that in parameter"
+        f" `members`, as in {instance.node}=ADDRESS:{configured}"
+    )
 
 
 def _quoted(value: str) -> str:

@@ -85,13 +85,14 @@ class Site:
 
     def run(self, node, action, timeout=TIMEOUT, **options):
         (state := self.directory / f"{node}-run").mkdir(exist_ok=True)
+        options.setdefault("interval", 2 if action == "monitor" else 0)
         return Resource(
             agent=AGENTS / "PostgreSQL",
             directory=state,
             parameters={**self.parameters, "datadir": str(self.data(node))},
             instance=self.directory.name,
             extra=self.cluster.surroundings(node),
-        ).run(action, interval=2 * (action == "monitor"), timeout=timeout, **options)
+        ).run(action, timeout=timeout, **options)
 
     def must(self, node, *actions):
         for action in actions:
@@ -114,6 +115,19 @@ class Site:
         self.signal(node, signal.SIGSTOP)
         self.signal(node, signal.SIGKILL)
         self.must(node, "stop")
+
+    def leave_free(self, node, size):
+        """Fill or empty a small disk, until it has `size` free bytes."""
+        filler = self.data(node) / "filler"
+        filler.unlink(missing_ok=True)
+        with filler.open("wb") as file:
+            os.posix_fallocate(
+                file.fileno(), 0, shutil.disk_usage(filler).free - size or 1
+            )
+
+    def codes(self, node, count=4):
+        """Return the exit codes of more monitors than a failure needs."""
+        return {self.run(node, "monitor").code for _ in range(count)}
 
     def back_up(self, node):
         """Take a base backup from a running server, and return its directory."""
@@ -144,6 +158,10 @@ class Site:
     def backdate(self, node, name, value):
         """Have the agent believe that a condition has had this value for long."""
         self._state_file(node, name).write_text(f"0 {value}")
+
+    def backstamp(self, node, name):
+        """Have the agent believe that an event was long ago."""
+        self._state_file(node, name).write_text("0.1")
 
     def _state_file(self, node, name):
         return self.directory / f"{node}-run" / f"{self.directory.name}.{name}"
@@ -215,11 +233,18 @@ class Site:
 
 
 @contextlib.contextmanager
-def postgresql_site(bindir, names="n1 n2 n3", **parameters):
+def postgresql_site(bindir, names="n1 n2 n3", *, has_small_disks=False, **parameters):
     """Provide a site in which only n1 has a database, and nothing runs."""
-    with tempfile.TemporaryDirectory(prefix="clusterd-postgresql-") as made:
-        shutil.chown(made, "postgres")
-        site = Site(Path(made), bindir, names.split(), parameters)
+    with contextlib.ExitStack() as stack:
+        made = tempfile.TemporaryDirectory(prefix="clusterd-postgresql-")
+        shutil.chown(stack.enter_context(made), "postgres")
+        site = Site(Path(made.name), bindir, names.split(), parameters)
+        for data in map(site.data, site.ports if has_small_disks else ()):
+            data.mkdir()
+            mount = ["mount", "-t", "tmpfs", "-o", "size=120m,mode=700", "small", data]
+            subprocess.run(mount, check=True)
+            stack.callback(subprocess.run, ["umount", "--lazy", data], check=True)
+            shutil.chown(data, "postgres", "postgres")
         site.create("n1")
         try:
             yield site

@@ -26,8 +26,7 @@ class Report(NamedTuple):
         return cls(system, timeline, lsn, *map(bool, flags))
 
     def __str__(self) -> str:
-        known = self if self.has_target else self[:-1]  # As version 0.5.0 expects.
-        return " ".join(str(int(each)) for each in known)
+        return " ".join(str(int(each)) for each in self)
 
 
 def first_primary(

@@ -3,9 +3,9 @@
 import os
 import pwd
 import re
-import shutil
 import stat
 import subprocess
+import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -21,6 +21,7 @@ from clusterd.ocf.apparmor import note_run
 from clusterd.ocf.faults import AgentFault, BadArguments, Failed, NotInstalled
 from clusterd.ocf.launch import owner
 from clusterd.ocf.process import Process, identify, is_hanging, pids, read_text
+from clusterd.ocf.safe_files import open_file
 from clusterd.ocf.which import SEARCH, find_program
 
 OLDEST_VERSION = 15
@@ -46,7 +47,10 @@ LIMITS = {
 in the control file."""
 _FIRST_USER_OID = 16384
 _END_OF_WAL = "error in WAL record|could not find (a valid record|file)"
-_DEBIAN = Path("/etc/postgresql")
+_DEBIAN, _RPM_HOME = Path("/etc/postgresql"), Path("/var/lib/pgsql")
+_DEFAULT_SEGMENT_BYTES = 16 << 20
+_SPARE_BYTES = 1 << 20
+"""With less free space, a table may be unable to grow: it gets many pages at once."""
 
 
 class NoResponse(Failed):
@@ -147,7 +151,8 @@ class Installation(NamedTuple):
     def remove(self, name: str) -> None:
         """Remove a file in the data directory, if it exists."""
         with self.as_owner():
-            (self.data / name).unlink(missing_ok=True)
+            if self.has(name):  # On a frozen file system, even the attempt would hang.
+                (self.data / name).unlink(missing_ok=True)
 
     def spawn(self, program: str, *words: str) -> "subprocess.Popen[str]":
         """Start one of PostgreSQL's programs, with three pipes."""
@@ -169,12 +174,14 @@ class Installation(NamedTuple):
         self, program: str, *words: str, text: str = "", seconds: float | None = None
     ) -> str:
         """Run a program with the input `text`, and return its output. Raises Failed."""
-        with self.spawn(program, *words) as process:
-            try:
-                output, errors = process.communicate(text, seconds)
-            except subprocess.TimeoutExpired:
-                process.kill()
-                raise NoResponse(f"no response within {seconds:g} s") from None
+        process = self.spawn(program, *words)
+        try:
+            output, errors = process.communicate(text, seconds)
+        except subprocess.TimeoutExpired:
+            process.kill()
+            with suppress(subprocess.TimeoutExpired):  # It may hang on a disk.
+                process.communicate(timeout=1.0)
+            raise NoResponse(f"no response within {seconds:g} s") from None
         if process.returncode:
             note_run([str(Path(self.bindir, program)), *words], errors)
             last = " ".join(errors.splitlines()[-4:])
@@ -249,25 +256,55 @@ class Installation(NamedTuple):
             self.data / f"pg_wal/{place.timeline:08X}{place.lsn >> 32:08X}{number:08X}"
         )
 
+    def _lock_file(self) -> list[str]:
+        """Return the lines of `postmaster.pid`; none if the disk has failed."""
+        return read_text(f"{self.datadir}/postmaster.pid").splitlines()
+
+    def announced_pid(self) -> int:
+        """Return the main process of the server that was started last; 0 if none."""
+        first = "".join(self._lock_file()[:1])
+        return int(first) if first.isdecimal() else 0
+
+    def announced_state(self) -> str:
+        """Return that server's state, such as `ready` or `stopping`."""
+        return "".join(self._lock_file()[7:8]).strip()
+
     def socket(self) -> str:
         """Return the connection parameters of the running server. Raises Failed."""
-        lines = read_text(f"{self.datadir}/postmaster.pid").splitlines()
+        lines = self._lock_file()
         if len(lines) < 5:
             raise Failed("the server has no socket yet")
         return f"host='{lines[4] or 'localhost'}' port={lines[3]}"
 
-    def ping(self, seconds: int = 3) -> int:
-        """Return 0 if the server accepts connections, and 1 if it rejects them all."""
-        where = f"{self.socket()} dbname=postgres"
-        with self.spawn("pg_isready", f"--timeout={seconds}", "-qd", where) as process:
-            return process.wait()
+    def rejects_connections(self, seconds: int = 3) -> bool:
+        """Tell whether the server answers, but rejects everyone, as after a crash."""
+        with suppress(Failed):
+            words = (f"--timeout={seconds}", "-qd", f"{self.socket()} dbname=postgres")
+            with self.spawn("pg_isready", *words) as process:
+                return process.wait() == 1
+        return False
+
+    def damage(self) -> str:
+        """Say if the files of a running server are gone, or their disk has failed."""
+        try:
+            (self.data / "global/pg_control").stat()
+        except OSError as error:
+            return f"cannot read its data in {self.data}: {error.strerror}"
+        return ""
 
     def lack_of_space(self) -> str:
-        """Say if a file system has no room for a WAL file of the default size."""
-        for path in (self.data, self.data / "pg_wal"):
-            if path.exists() and shutil.disk_usage(path).free < 16 << 20:
+        """Say if a file system has no room for the new WAL file of a promotion."""
+        wal, segment = self.data / "pg_wal", _DEFAULT_SEGMENT_BYTES
+        with suppress(OSError, StopIteration):
+            segment = max(segment, next(wal.glob("?" * 24)).stat().st_size)
+        for path in (self.data, wal):
+            if _has_less_room(path, segment + _SPARE_BYTES):
                 return f"the file system of {path} is full"
         return ""
+
+    def is_exhausted(self) -> bool:
+        """Tell whether the data directory has no room for more rows."""
+        return _has_less_room(self.data, _SPARE_BYTES)
 
     def processes(self) -> list[Process]:
         """Return the server processes that work in the data directory, oldest first.
@@ -297,6 +334,23 @@ class Installation(NamedTuple):
         return sorted(filter(None, found), key=lambda each: (each.started, each.pid))
 
 
+def _has_less_room(path: Path, size: int) -> bool:
+    try:
+        found = os.statvfs(path)
+    except OSError:
+        return False
+    has_inodes = found.f_favail or not found.f_files  # Btrfs counts none.
+    return found.f_bavail * found.f_frsize < size or not has_inodes
+
+
+def system_of(datadir: str) -> int:
+    """Return the identifier of the database in a directory; 0 if there is none."""
+    path = f"{datadir}/global/pg_control"
+    with suppress(OSError), open(path, "rb", opener=open_file) as file:
+        return int.from_bytes(file.read(8), sys.byteorder)
+    return 0
+
+
 def is_server(pid: int) -> bool:
     """Tell whether a process runs PostgreSQL's server program."""
     return read_text(f"/proc/{pid}/comm").strip() in ("postgres", "postmaster")
@@ -312,19 +366,22 @@ def sync(path: Path) -> None:
 
 
 def find_installation(
-    datadir: str, config: str, bindir: str, user: str
+    datadir: str, config: str, bindir: str, user: str, *, system: int = 0
 ) -> Installation:
-    """Complete the parameters that are empty. Raises NotInstalled or BadArguments."""
+    """Detect the parameters that are empty. Raises NotInstalled or BadArguments.
+
+    `system` identifies the cluster's database, if it has one.
+    """
     debian = {
-        _data_directory(each, bindir, user): each
+        configured_directory(each, bindir, user): each
         for each in _DEBIAN.glob("*/*/postgresql.conf")
     }
     debian.pop("", None)
     datadir = os.path.realpath(
         datadir
-        or (config and _data_directory(Path(config), bindir, user))
+        or (config and configured_directory(Path(config), bindir, user))
         or (config and str(Path(config).parent))
-        or _only_data_directory(list(debian))
+        or _only_data_directory(list(debian), system)
     )
     version, log = read_text(f"{datadir}/PG_VERSION").strip(), ""
     if known := debian.get(datadir):
@@ -351,8 +408,8 @@ def missing_program(bindir: str) -> str:
     return ""
 
 
-def _data_directory(config: Path, bindir: str, user: str) -> str:
-    """Return the setting `data_directory`; empty if there is none."""
+def configured_directory(config: Path, bindir: str, user: str) -> str:
+    """Return the setting `data_directory` without symlinks; empty if there is none."""
     with suppress(AgentFault, OSError, KeyError):
         version = config.parts[-3] if config.is_relative_to(_DEBIAN) else ""
         programs = bindir or _program_directory(version)
@@ -360,17 +417,40 @@ def _data_directory(config: Path, bindir: str, user: str) -> str:
         directory = server.setting("data_directory")
         return "" if directory == server.datadir else os.path.realpath(directory)
     # A stop must also work with an error in the file, or without the programs.
-    found = re.findall(r"(?m)^\s*data_directory\s*=?\s*'(.*?)'", read_text(str(config)))
+    found = _data_directory_lines(str(config))
     return os.path.realpath(found[-1]) if found else ""
 
 
-def _only_data_directory(debian: list[str]) -> str:
-    home = Path("/var/lib/pgsql")
-    found = debian or [str(e) for e in (*home.glob("data"), *home.glob("*/data"))]
+def _data_directory_lines(config: str) -> list[str]:
+    return re.findall(r"(?m)^\s*data_directory\s*=?\s*'(.*?)'", read_text(config))
+
+
+def written_directory(files: Installation) -> str:
+    """Return the data directory as the distribution names it, with any symlinks."""
+    names = (*_data_directory_lines(files.config), *_rpm_directories())
+    same = (each for each in names if os.path.realpath(each) == files.datadir)
+    return next(same, files.datadir)
+
+
+def _rpm_directories() -> list[str]:
+    return [str(e) for e in (*_RPM_HOME.glob("data"), *_RPM_HOME.glob("*/data"))]
+
+
+def _only_data_directory(debian: list[str], system: int) -> str:
+    found = debian or _rpm_directories()
+    managed = [each for each in found if Path(each, MANAGED).exists()]
+    if system:
+        own = [each for each in found if system_of(each) == system]
+        unused = [each for each in found if each not in managed]
+        if managed and not (own or unused):
+            raise BadArguments(
+                f"{managed[0]} has another replicated database; set parameter `datadir`"
+            )
+        found = own or unused
     # The package of another major version creates another cluster.
-    found = [each for each in found if Path(each, MANAGED).exists()] or found
-    if not found and home.is_dir():  # SUSE creates it only at the first start.
-        return str(home / "data")
+    found = [each for each in found if each in managed] or found
+    if not found and _RPM_HOME.is_dir():  # SUSE creates it only at the first start.
+        return str(_RPM_HOME / "data")
     if not found:
         raise NotInstalled(
             "no PostgreSQL data directory found; install PostgreSQL, or set parameter"

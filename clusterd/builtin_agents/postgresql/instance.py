@@ -41,6 +41,7 @@ _SCORE = 100
 _SESSION = (
     r"SET search_path = pg_catalog \; SET synchronous_commit = local \;"
     r" SET statement_timeout = 0 \; SET default_transaction_read_only = off \;"
+    r" SET lock_timeout = '10s' \;"  # Otherwise each monitor leaves a waiting session.
     " SET default_transaction_isolation = 'read committed';"
 )
 _IDENTIFY = """
@@ -74,6 +75,7 @@ class Options(NamedTuple):
     max_lag: float
     edit_hba: bool = True
     warn_logical_slots: bool = True
+    """COMPAT(0.6.0): it may leave both out of the file that `rejoin` reads."""
 
 
 class Identity(NamedTuple):
@@ -142,7 +144,7 @@ class Instance:
 
     def set_score(self, *, is_eligible: bool) -> None:
         """Offer this instance for a promotion, or withdraw it. Raises Failed."""
-        if self.recall("score") != str(is_eligible) or self.call.is_probe:
+        if self.recall("score") != str(is_eligible):
             if is_eligible:
                 set_promotion_score(_SCORE)
             else:

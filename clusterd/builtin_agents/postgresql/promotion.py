@@ -46,7 +46,7 @@ from clusterd.builtin_agents.postgresql.settings import (
 from clusterd.builtin_agents.postgresql.status import read_status
 from clusterd.builtin_agents.postgresql.wal import Lineage, Position
 from clusterd.ocf.board import Board
-from clusterd.ocf.cluster_tool import require_tool
+from clusterd.ocf.cluster_tool import require_tool, run_tool
 from clusterd.ocf.faults import Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.replication import Record, read_record, store_record
@@ -55,8 +55,10 @@ TOPIC = "postgresql"
 _ELECTION_SECONDS = 20.0
 """After this, the promotion fails, and the cluster tries another instance."""
 _REPLICA_SECONDS = 2.0
+_STARTING_SECONDS = 5.0
+"""How long a last primary with a full disk waits for replicas to compare it with."""
 _SICK_SECONDS = 20.0
-"""How long a primary that has failed its monitor leaves the role to a replica."""
+"""How long a failed primary, or one with a full disk, leaves the role to a replica."""
 _TIMELINES_MAX = 1000
 _END_CONFLICTS = """
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
@@ -76,10 +78,12 @@ class _Candidate(NamedTuple):
     """It has every acknowledged commit, as far as the record shows."""
 
 
-def has_successor(record: Record) -> bool:
-    """Tell whether a replica could be promoted if the primary failed now."""
-    return record.is_covered_by(
-        (record.connected & record.available) - {record.primary}
+def _has_successor(record: Record) -> bool:
+    """Tell whether a replica could be promoted instead of the recorded primary."""
+    replicas = (record.connected & record.available) - {record.primary}
+    return record.is_covered_by(replicas) and any(
+        run_tool("crm_attribute", "-p", "-N", each, "-G", "-q")[0] == 0
+        for each in replicas & record.synchronous
     )
 
 
@@ -100,15 +104,21 @@ def update_score(instance: Instance, record: Record, *, is_usable: bool = True) 
     is_yielding = (
         record.primary == instance.node and instance.age("sick") < _SICK_SECONDS
     )
-    if not is_usable or (is_yielding and has_successor(record)):
+    is_usable = is_usable and not _lack_of_space(instance, record)
+    if not is_usable or (is_yielding and _has_successor(record)):
         instance.set_score(is_eligible=False)
-    elif instance.recall("score") != "True" or instance.call.is_probe:
+    elif instance.recall("score") != "True":
         is_known = files.has(MANAGED) or instance.node in {
             record.primary,
             *record.outdated,
         }
         instance.set_score(is_eligible=is_known and _has_database(instance, record))
     return ""
+
+
+def _lack_of_space(instance: Instance, record: Record) -> str:
+    """Say if there is no room for a promotion. The last primary may always try."""
+    return "" if record.primary == instance.node else instance.files.lack_of_space()
 
 
 def _has_database(instance: Instance, record: Record) -> bool:
@@ -147,6 +157,9 @@ def promote(instance: Instance, password: str) -> None:
     is_chosen = not record.revision or instance.node in record.forced
     if not record.revision:
         record = _first_record(instance)
+    # A failed attempt would use up a timeline, after which the last primary needs room.
+    if lack := _lack_of_space(instance, record):
+        raise Failed(lack)
     files.setting("port")  # With an error in its files, a server loads no new setting.
     if has_recovery_target(files):
         if not is_chosen:
@@ -200,21 +213,32 @@ def _restart_primary(
     """Start the last primary, whose disk may have been restored or have lost writes.
 
     It continues its timeline only with evidence that it has all of that. On a new one,
-    a replica that has more is recognized when it returns.
+    a replica that has more is recognized when it returns. Without room for a new one,
+    it is enough that nothing shows a loss.
     """
     files, (replicas, _) = instance.files, instance.replicas(record)
     if running_server(instance.call):
         return record, replicas
     control, lineage = files.control(), Lineage.parse(record.data)
+
+    def is_verified() -> bool:
+        was_shut_down = control.end.lsn == lineage.shutdown
+        return was_shut_down or record.is_covered_by(frozenset(replicas))
+
+    def have_replicas_started() -> bool:
+        replicas.update(instance.replicas(record)[0])
+        return record.synchronous & record.available <= replicas.keys()
+
+    is_cramped = bool(files.lack_of_space())
+    if is_cramped and not is_verified():
+        poll(have_replicas_started, _STARTING_SECONDS)
     is_behind = control.end.timeline != lineage.timeline or any(
         each.position > control.end and not files.has_wal(each.position, control)
         for each in replicas.values()
     )
     is_behind |= not has_acknowledged_wal(files, control, lineage)
-    is_verified = control.end.lsn == lineage.shutdown or record.is_covered_by(
-        frozenset(replicas)
-    )
-    if is_verified and not is_behind and instance.node not in record.outdated:
+    may_continue = is_verified() or is_cramped
+    if may_continue and not is_behind and instance.node not in record.outdated:
         record = store_record(replace(record, data=str(lineage._replace(shutdown=0))))
         start_server(instance, None)
         return record, replicas

@@ -24,6 +24,7 @@ from clusterd.builtin_agents.postgresql.installation import (
     UNFINISHED_SHARED,
     Installation,
     sync,
+    system_of,
 )
 from clusterd.builtin_agents.postgresql.instance import (
     Instance,
@@ -93,14 +94,26 @@ def _upstream_if_needed(instance: Instance, record: Record) -> Upstream | None:
     files = instance.files
     try:
         return instance.upstream(record)
-    except Failed:
+    except Failed as error:
+        if missing := _missing_data(files, record):
+            raise Failed(f"{missing}; {error}") from None
         if not files.has_database or not (files.has(STANDBY) or is_backup(files)):
             raise
         if has_recovery_target(files):  # The operator may yet choose this restore.
             raise
-        if Lineage.parse(record.data).system not in (0, files.control().system):
-            raise
         return None
+
+
+def _missing_data(files: Installation, record: Record) -> str:
+    """Say if the directory lacks the database that the cluster has had, and where."""
+    system = Lineage.parse(record.data).system
+    if files.is_unfinished or system in (0, system_of(files.datadir)):
+        return ""
+    nodes = ", ".join(sorted({record.primary, *record.synchronous}))
+    return (
+        f"{files.data} has {'another' if files.has_database else 'no'} database; the"
+        f" cluster's was last on {nodes}, so mount or restore it if no node has it"
+    )
 
 
 def _execute_replica(
@@ -111,7 +124,7 @@ def _execute_replica(
     command = prepare_start(instance, record.primary, *limits)
     if record.revision:
         with suppress(Failed):  # The monitor repeats it.
-            instance.set_score(is_eligible=True)
+            instance.set_score(is_eligible=not instance.files.lack_of_space())
     for name in ("progress", "obstacle", "stuck"):
         instance.remember(name, "")
     environment = instance.files.environment | markers(instance.call)

@@ -108,6 +108,8 @@ def _rejoin_if_stuck(
     if is_foreign or has_diverged(end, upstream.ends):
         obstacle = Obstacle.DIVERGED
     elif is_stuck and needed < segment_start(upstream.oldest_file, size):
+        if instance.files.lack_of_space():  # No copy could begin, and it serves reads.
+            return
         obstacle = Obstacle.WAL_REMOVED
     else:
         return

@@ -89,7 +89,7 @@ def report_outdated(record: Record, nodes: Nodes) -> bool:
     """Have the cluster refuse to promote these servers; tell whether it will."""
     try:
         mark_outdated(record, nodes)
-    except Failed as error:  # As before `finalize`. A promotion checks the data too.
+    except Failed as error:  # A promotion checks the data too.
         log_warning(str(error))
         return False
     return True

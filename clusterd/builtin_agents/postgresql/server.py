@@ -58,11 +58,7 @@ _DISK_SECONDS = 3.0
 
 def save_parameters(instance: Instance) -> None:
     """Store the parameters for `rejoin`, and the paths for later actions."""
-    options = instance.options._asdict()
-    del options["warn_logical_slots"]  # Only monitors use it.
-    if options["edit_hba"]:  # A waiting process of version 0.5.0 does not know it.
-        del options["edit_hba"]
-    instance.remember("options", json.dumps(options))
+    instance.remember("options", json.dumps(instance.options._asdict()))
     instance.remember("paths", json.dumps(instance.files._asdict()))
 
 
@@ -80,18 +76,7 @@ def running_server(call: Call) -> Process | None:
 
 def is_ready(instance: Instance) -> bool:
     """Tell whether the server has announced that it accepts connections."""
-    return instance.files.read("postmaster.pid").split()[-1:] == ["ready"]
-
-
-def is_responding(instance: Instance) -> bool:
-    """Tell whether a server that has refused a query is likely to serve again.
-
-    It may be in crash recovery, have too many clients, or refuse only the agent.
-    """
-    state = instance.files.read("postmaster.pid").split()[-1:]
-    if state != ["ready"]:
-        return state != ["stopping"]
-    return instance.files.ping() in (0, 1)
+    return instance.files.announced_state() == "ready"
 
 
 def prepare_start(
@@ -126,8 +111,8 @@ def require_stopped(files: Installation) -> None:
     if files.processes():
         raise Failed("PostgreSQL was started outside the cluster")
     files.require_no_hanging_process()
-    if (first := files.read("postmaster.pid").partition("\n")[0]).isdecimal():
-        _await_reaping(int(first), 3.0)  # It may have outlived its stop by hanging.
+    if pid := files.announced_pid():
+        _await_reaping(pid, 3.0)  # It may have outlived its stop by hanging.
     files.remove("postmaster.pid")
 
 
@@ -218,11 +203,10 @@ def stop_server(call: Call, files: Installation) -> None:
     main, service = recall(call), Service(call)
     if main is not None and running_server(call) is None:
         service.stop(polite=(), kill_after=0.0)
-    first = files.read("postmaster.pid").partition("\n")[0]
-    processes = files.processes()
+    announced, processes = files.announced_pid(), files.processes()
     resume(processes)
     for each in processes:
-        if str(each.pid) == first:
+        if each.pid == announced:
             _shut_down(call, files, each)
     _kill_remaining(call, files)
     if main is not None and is_hanging(main.pid):
@@ -286,9 +270,7 @@ def _cannot_shut_down(call: Call, files: Installation) -> bool:
     """Tell whether the primary has failed its monitor, or is in crash recovery."""
     if files.has(STANDBY):
         return False
-    with suppress(Failed):
-        return bool(read_text(call.file("sick"))) or files.ping(1) == 1
-    return False
+    return bool(read_text(call.file("sick"))) or files.rejects_connections(1)
 
 
 def _unit_of(process: Process) -> str:

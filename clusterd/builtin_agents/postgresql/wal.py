@@ -43,7 +43,7 @@ class Lineage(NamedTuple):
         return cls(system, timeline, complete_from, shutdown, unverified, acknowledged)
 
     def __str__(self) -> str:
-        # Version 0.5.0 takes the negative number for a timeline, and preserves it.
+        # The sign tells it from the timelines before it.
         packed = -(self.acknowledged.timeline << 64 | self.acknowledged.lsn)
         return " ".join(
             map(str, (*self[:4], *self.unverified, *filter(None, [packed])))

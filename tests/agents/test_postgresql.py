@@ -9,7 +9,7 @@ import pytest
 
 from tests.agents.postgresql_site import postgresql_site
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [pytest.mark.variation, pytest.mark.process, pytest.mark.light]
 
 UNACKNOWLEDGED = ("SET synchronous_commit = local", "INSERT INTO t VALUES (0)")
 TIMELINE = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int"
@@ -40,6 +40,7 @@ def lose_primary_beside_stopped_replica(site):
     site.must("n2", "start")
 
 
+@pytest.mark.in_gate
 def test_lagging_replica_is_promoted_only_with_every_commit(site):
     lose_primary_beside_stopped_replica(site)
 

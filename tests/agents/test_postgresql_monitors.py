@@ -2,10 +2,12 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
 import sys
+import threading
 import time
 
 import pytest
@@ -15,7 +17,7 @@ from clusterd.ocf.faults import IN_PROGRESS, NO_FAILOVER, NOT_SERVING
 from tests.agents.delayed_syncs import wrap_program
 from tests.agents.postgresql_site import postgresql_site
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [pytest.mark.variation, pytest.mark.process, pytest.mark.light]
 
 FAILED_PROMOTED = 9
 BUSY_SECONDS = 600
@@ -50,6 +52,12 @@ def other_programs(site):
         (other / each.name).symlink_to(each)
     site.parameters["bindir"] = str(other)
     return other
+
+
+def require_version(bindir, major):
+    printed = subprocess.check_output([bindir / "postgres", "--version"], text=True)
+    if int(re.search(r"\d+", printed)[0]) < major:
+        pytest.skip(f"needs --postgresql with version {major} or later")
 
 
 def await_failure(site):
@@ -113,12 +121,27 @@ def test_monitors_report_what_a_failover_or_a_restart_would_meet(site):
     assert "/missing" in site.run("n1", "validate-all", level=10).reason
 
 
+def test_mistake_in_the_rules_is_reported_with_its_file(bindir):
+    with postgresql_site(bindir, "n1", write_alone="true") as site:
+        site.bootstrap()
+        rules = site.data("n1") / "pg_hba.conf"
+        text, wrong = rules.read_text(), rules
+        if int(site.sql("n1", "SHOW server_version_num")) >= 160000:
+            wrong = rules.with_name("more.conf")
+            rules.write_text(f"{text}include more.conf\n")
+
+        wrong.write_text(f"\n\noops\n{text}")
+
+        assert f"it could not restart: {wrong}:3: " in site.rehearse("n1")
+
+
 def test_logical_slot_is_reported_before_and_after_a_switchover(bindir):
     with postgresql_site(bindir, "n1 n2") as site:
         site.configure("n1", "wal_level = logical")
         site.bootstrap()
         site.sql("n1", "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
 
+        assert " dbname=postgres " in site.sql("n2", "SHOW primary_conninfo")
         assert "would lose the logical replication slots: feed" in site.rehearse("n1")
         site.parameters["warn_logical_slots"] = "no"
         assert [site.rehearse(each) for each in site.ports] == ["", ""]
@@ -130,6 +153,32 @@ def test_logical_slot_is_reported_before_and_after_a_switchover(bindir):
         assert "unused logical replication slots: feed" in site.rehearse("n1")
         site.sql("n1", "SELECT pg_drop_replication_slot('feed')")
         assert site.rehearse("n1") == ""
+
+
+def test_failover_slot_survives_switchovers(bindir):
+    require_version(bindir, 17)
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.configure("n1", "wal_level = logical\nhot_standby_feedback = on")
+        site.bootstrap()
+        slot = "'feed', 'test_decoding', failover => true"
+        site.sql("n1", f"SELECT pg_create_logical_replication_slot({slot})")
+        assert "turn on `sync_replication_slots`" in site.rehearse("n1")
+        for each in site.ports:
+            reload(site, each, "sync_replication_slots = on")
+        changes = "SELECT data FROM pg_logical_slot_get_changes('feed', NULL, NULL)"
+
+        def is_synchronized():
+            site.sql(site.primary, "SELECT pg_log_standby_snapshot()", changes)
+            return not any(map(site.rehearse, site.ports))
+
+        for successor in ("n2", "n1"):
+            site.wait("the slot on the replica", is_synchronized)
+            site.write()
+            site.must(site.primary, "demote")
+            site.must(successor, "promote")
+            site.settle()
+
+            assert "table public.t: INSERT" in site.sql(successor, changes)
 
 
 def test_servers_replicate_without_the_cluster_and_return_to_it(bindir):
@@ -298,6 +347,37 @@ def test_suspended_postmaster_fails_its_monitor(site):
 
 
 @pytest.mark.long
+def test_primary_whose_monitor_waits_for_a_lock_keeps_running(site):
+    hold = "BEGIN; LOCK pg_authid; SELECT pg_sleep(90)"
+    with clients(site, "n1", hold):
+        site.await_warning("n1", "no response")
+
+        assert site.codes("n1", 2) == {191}
+        assert site.run("n1", "monitor").reason.startswith(NOT_SERVING)
+
+
+@pytest.mark.long
+def test_no_server_is_ended_when_all_disks_hang_or_when_they_resume(bindir):
+    with postgresql_site(bindir) as site, contextlib.ExitStack() as stack:
+        home = wrap_program(bindir / "postgres", other_programs(site)).parent
+        site.bootstrap()
+        for each in site.ports:
+            reload(site, each, "fsync = on")
+        site.assert_complete()
+        (hang := home / "hang").touch()
+        stack.callback(hang.unlink, missing_ok=True)
+        stack.enter_context(clients(site, "n1", "INSERT INTO t VALUES (1)"))
+
+        site.await_warning("n1", "no other server could do better")
+        assert [site.codes(each) for each in ("n2", "n3")] == [{0}, {0}]
+
+        threading.Timer(4.0, hang.unlink).start()  # While it tests the replicas' disks.
+        assert site.run("n1", "monitor").code == 191
+        site.rows += 1
+        site.assert_complete()
+
+
+@pytest.mark.long
 def test_error_in_the_log_of_the_collector_is_reported(site):
     site.configure("n2", "logging_collector = on")
     site.must("n2", "stop")
@@ -341,6 +421,7 @@ def test_primary_whose_disk_hangs_is_replaced_and_rejoins_later(site, part):
         site.assert_complete()
 
 
+@pytest.mark.in_gate
 def test_data_directory_is_found_in_an_included_file(bindir):
     with postgresql_site(bindir, "n1 n2") as site:
         config = site.directory / "postgresql.conf"
@@ -354,6 +435,7 @@ def test_data_directory_is_found_in_an_included_file(bindir):
         assert found.data == site.data("n1")
 
 
+@pytest.mark.in_gate
 def test_data_directory_of_suse_need_not_exist(bindir):
     code = (
         "from clusterd.builtin_agents.postgresql.installation import *;"

@@ -16,6 +16,7 @@ BIN = Path("/usr/lib/postgresql/15/bin")
 SCRIPT = ROOT / "examples/postgresql/rejoin.py"
 
 pytestmark = [
+    pytest.mark.variation,
     pytest.mark.process,
     pytest.mark.light,
     pytest.mark.skipif(os.getuid() != 0, reason="it switches to the user postgres"),
@@ -108,6 +109,7 @@ def fail_over(first, second):
     first.control("stop", "-m", "immediate")
 
 
+@pytest.mark.in_gate
 def test_crashed_primary_is_rewound_and_then_left_alone(servers):
     first, second = servers
     fail_over(first, second)

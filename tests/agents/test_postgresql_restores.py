@@ -10,7 +10,7 @@ import pytest
 
 from tests.agents.postgresql_site import postgresql_site
 
-pytestmark = [pytest.mark.process, pytest.mark.light]
+pytestmark = [pytest.mark.variation, pytest.mark.process, pytest.mark.light]
 
 TIMELINE = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)::int"
 
@@ -58,6 +58,7 @@ def rows_in(site, directory):
         site.program("pg_ctl", "-D", directory, "-m", "immediate", "stop")
 
 
+@pytest.mark.in_gate
 def test_replica_from_a_snapshot_is_promoted_only_with_the_override(pair):
     snapshot = pair.snapshot("n2")
     pair.write()

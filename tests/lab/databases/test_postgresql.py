@@ -1,5 +1,6 @@
 """`clusterd:PostgreSQL` with Debian's package, as the how-to sets it up."""
 
+import copy
 import json
 import time
 from dataclasses import replace
@@ -16,6 +17,7 @@ from tests.lab.howto.debian_cluster import form_cluster
 from tests.lab.howto.page import TIMEOUT, follow, section, shell
 
 pytestmark = [
+    pytest.mark.variation,
     pytest.mark.lab,
     pytest.mark.databases,
     pytest.mark.usefixtures("systemd"),
@@ -27,6 +29,23 @@ RESTORE_PAGE = "restore-postgresql.md"
 REPOSITORY = """
 install -d -o postgres /lab/backup; ln -s /lab/backup /srv/backup
 rm -rf /var/lib/postgresql/15/main.*
+"""
+OWN_DATA = "/var/lib/postgresql/15/own"
+CREATE_OWN_DATA = """
+cd /; runuser -u postgres -- {bindir}/initdb --no-sync -A peer --auth-host=reject {data}
+echo 'host shop shop 203.0.113.200/32 trust' >>{data}/pg_hba.conf
+echo "unix_socket_directories = '/run/postgresql'" >>{data}/postgresql.conf
+echo 'shared_buffers = 16MB' >>{data}/postgresql.conf
+"""
+OTHER_PORT = "/etc/postgresql/15/main/conf.d/port.conf"
+ADD_SECOND_DATABASE = f"""
+pg_createcluster 15 second -- --no-sync
+touch /var/lib/postgresql/15/second/clusterd.managed  # As a second resource would.
+echo 'port = 5440' >{OTHER_PORT}
+"""
+LEAVE_12_MB = f"""
+free=$(df --output=avail -B1 /var/lib/postgresql/15/ | tail -n 1)
+fallocate -l $((free - 12000000)) {faults.BALLAST}
 """
 START_AS_INSTALLED = (
     "systemctl enable --now postgresql; systemctl start postgresql@15-main"
@@ -109,6 +128,58 @@ def test_how_to_loses_no_acknowledged_row(tmp_path):
         follow(section(PAGE), hosts.hosts, hooks)
         # A primary that lost power beside a restarted replica may have been renamed.
         assert numbers(site, KEPT) == numbers(site, COPIES)
+
+
+@pytest.mark.in_gate
+def test_power_cut_and_partition_lose_no_acknowledged_row(tmp_path, request):
+    """`--postgresql DIR` selects the version; DIR must be on the root file system."""
+    bindir, kind = request.config.getoption("--postgresql"), KINDS["postgresql"]
+    configuration = copy.deepcopy(kind.configuration)
+    parameters = {"bindir": str(bindir), "datadir": OWN_DATA}
+    configuration["resources"]["postgres"]["params"] |= parameters
+    setup = [
+        (("n1", "n2", "n3"), "pg_dropcluster --stop 15 main"),
+        (("n1",), CREATE_OWN_DATA.format(bindir=bindir, data=OWN_DATA)),
+    ]
+    kind = replace(kind, configuration=configuration, setup=setup)
+    with running_site(tmp_path, kind, Clusterd()) as site:
+        for fault in (faults.power_cut, faults.isolation):
+            former = site.primary()
+
+            fault(site)
+
+            assert_whole(site)
+            assert site.primary() is not former
+        version = faults.sql(site.primary(), "SHOW server_version")
+        assert version in shell(site.primary(), f"{bindir}/postgres --version")
+        site.await_copies()
+
+
+@pytest.mark.long
+def test_database_restarts_beside_a_second_one_and_on_nearly_full_disks(tmp_path):
+    with running_site(tmp_path, KINDS["postgresql"], Clusterd()) as site:
+        n1, n2, n3 = site.hosts.rack.hosts
+        site.hosts.on_all(ADD_SECOND_DATABASE)
+        for host in (n2, n1):
+            shell(host, f"clusterctl resource ban db {host.name} --wait --yes")
+            shell(host, f"clusterctl resource unban db {host.name} --wait")
+        await_status(site, n1, "is configured for port 5440")
+        site.hosts.on_all(f"rm {OTHER_PORT}")
+        assert_whole(site)
+
+        primary = site.primary()
+        before = site.hosts.on_all("pgrep -ox postgres")
+        site.hosts.on_all(LEAVE_12_MB)
+        await_status(site, n3, "db cannot fail over")
+        time.sleep(10.0)  # More than three monitors.
+        site.await_service()
+        assert site.hosts.on_all("pgrep -ox postgres") == before
+
+        site.hosts.on_all("pkill -KILL -x postgres")
+        site.await_service()
+        site.hosts.on_all(f"rm {faults.BALLAST}")
+        assert_whole(site)
+        assert site.primary() is primary
 
 
 def test_backup_builds_a_replica_and_restores_a_point_in_time(tmp_path):

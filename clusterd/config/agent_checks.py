@@ -17,6 +17,7 @@ from clusterd.model.inheritance import plain_params, possible_params
 from clusterd.model.names import ResourceName
 from clusterd.model.replicas import addresses_of
 from clusterd.model.resource import Bundle, Primitive, primitives_of
+from clusterd.model.secrets import is_secret
 
 COMMON_PARAMETERS = frozenset({"trace_ra", "trace_file", "OCF_CHECK_LEVEL"})
 """Parameters that the OCF shell library accepts for every agent."""
@@ -135,7 +136,8 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
         if parameter is not None:
             problem = _expected_type(parameter, value)
             if problem:
-                shown = "this value" if parameter.private else f"`{value[:60]}`"
+                is_hidden = parameter.private or is_secret(name, value, ())
+                shown = "this value" if is_hidden else f"`{value[:60]}`"
                 message = f"`{name}`: {shown} is not {problem}"
                 if primitive.agent.provider == "clusterd" or primitive.agent.is_fence:
                     report.error(Code.BAD_PARAMETER, message, at)

@@ -9,7 +9,7 @@ from clusterd.executor.job import Job
 from clusterd.model.backoff import ON_FAIL_WITHOUT_KILL
 from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome, exit_code
-from clusterd.model.secrets import SecretMasker, secret_values
+from clusterd.model.secrets import mask_agent_output
 from clusterd.model.status import Operation
 
 OUTPUT_MAX = 1024
@@ -31,7 +31,11 @@ def result_of(
         )
         why = f"{what}: the node's lease (permission to run resources) had ended"
         return result_without_exit(operation, node, outcome, why, exited.wall)
-    exited = _mask_output(operation, exited)
+    exited = replace(
+        exited,
+        stdout=mask_output(operation, exited.stdout),
+        stderr=mask_output(operation, exited.stderr),
+    )
     found = _verdict(operation, exited)
     is_expected = found.code == operation.expected
     reason = exited.error or found.reason
@@ -118,17 +122,18 @@ def agent_warnings(operation: Operation, exited: AgentExited) -> list[str]:
     """
     if operation.interval or _WARNING not in exited.stderr:
         return []
-    lines = _mask_output(operation, exited).stderr.splitlines()
+    lines = mask_output(operation, exited.stderr).splitlines()
     found = (e.removeprefix(_WARNING) for e in lines if e.startswith(_WARNING))
     return [each[:OUTPUT_MAX] for each in dict.fromkeys(found)][:WARNINGS_MAX]
 
 
-def _mask_output(operation: Operation, exited: AgentExited) -> AgentExited:
-    """Mask secret parameters: results reach the status, the history and the journal."""
-    if not exited.stdout and not exited.stderr:
-        return exited
-    mask = SecretMasker(secret_values(operation.params, operation.private)).mask
-    return replace(exited, stdout=mask(exited.stdout), stderr=mask(exited.stderr))
+def mask_output(operation: Operation, text: str) -> str:
+    """Mask the secrets in an agent's output, which reaches the status and the journal.
+
+    The runner has already masked the values of `secret:NAME`.
+    """
+    params = {**operation.params, "rejoin-command": operation.command}
+    return mask_agent_output(text, operation.agent, params, operation.private)
 
 
 def _verdict(operation: Operation, exited: AgentExited) -> AgentResult:

@@ -19,8 +19,15 @@ MAX_OUTPUT_CHARACTERS = 1_000_000
 """Longer output is cut at the start, to keep the newest lines."""
 _JOURNAL = (
     "journalctl --unit=clusterd --unit=clusterd-guard --lines=5000 --no-pager"
-    " --output=short-iso"
+    " --output=short-iso --identifier=systemd --identifier=clusterd"
 )
+"""The resources log under the same unit, and what they write is unknown."""
+_UNIT = (
+    "systemctl show clusterd clusterd-guard --property=Id,ActiveState,SubState,Result"
+    ",UnitFileState,DropInPaths,ActiveEnterTimestamp,NRestarts,MainPID,StatusText"
+    ",MemoryCurrent,TasksCurrent"
+)
+"""`systemctl status` would list the command lines of the resources."""
 _PROGRAMS = (
     "uname -a",
     "uptime",
@@ -31,7 +38,7 @@ _PROGRAMS = (
     "ss -tlnp",
     "nft list ruleset",
     "timedatectl",
-    "systemctl status clusterd --no-pager",
+    _UNIT,
     _JOURNAL,
 )
 

@@ -13,6 +13,8 @@ _SECRETS = (
     # YAML and JSON, also inside of braces; then `key=value` of command lines.
     re.compile(rf'(["\']?{_WORD}["\']?\s*:\s+)("(?:[^"\\]|\\.)*"|[^\s,}}\]]+)', re.I),
     re.compile(rf"(\b{_WORD}=)(\S+)", re.I),
+    re.compile(r"(://[^\s/:@]*:)([^\s/]+)(?=@)"),
+    re.compile(r"(\bBearer )(\S+)"),
     re.compile(r"(cdt_)([0-9a-f]{64})"),  # A user token.
 )
 

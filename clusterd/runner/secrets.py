@@ -13,8 +13,8 @@ from clusterd.host.storage.secret_files import (
     SecretUnavailableError,
     read_secret,
 )
+from clusterd.model.secrets import HIDDEN, SecretMasker, secret_with_parts
 
-HIDDEN = "***"
 _NOT_INSTALLED = 5
 """OCF_ERR_INSTALLED, which makes the scheduler try another node."""
 _RUN_WITHOUT_SECRET = frozenset({"stop", "monitor", "demote", "notify"})
@@ -41,10 +41,19 @@ class SecretResolver:
 
     def redact(self, result: Exited) -> Exited:
         """Return the result with the resolved secrets replaced by `***`."""
-        stdout, stderr = result.stdout, result.stderr
+        if not self._known:
+            return result
+        return replace(
+            result, stdout=self._mask(result.stdout), stderr=self._mask(result.stderr)
+        )
+
+    def _mask(self, text: str) -> str:
+        if not text:
+            return text
         for each in sorted(self._known, key=len, reverse=True):
-            stdout, stderr = stdout.replace(each, HIDDEN), stderr.replace(each, HIDDEN)
-        return replace(result, stdout=stdout, stderr=stderr)
+            text = text.replace(each, HIDDEN)  # Also one that is too short for a part.
+        parts = (part for each in self._known for part in secret_with_parts(each))
+        return SecretMasker(parts).mask(text)
 
     def _values(
         self, environment: Mapping[str, str], *, is_lenient: bool

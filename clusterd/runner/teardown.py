@@ -25,6 +25,7 @@ from clusterd.host.helpers.runner_protocol import Exited, Run
 from clusterd.host.resources.stop_records import StopRecords
 from clusterd.host.self_reset import sync_in_background
 from clusterd.model.guard_rule import StopStep
+from clusterd.model.secrets import mask_agent_output
 from clusterd.runner.loop import Loop
 from clusterd.runner.orphans import kill_orphans
 from clusterd.runner.runs import RunManager
@@ -33,6 +34,7 @@ from clusterd.runner.stop_sequence import AgentCall, StopSequence
 from clusterd.runner.warm import WarmStart
 
 _META = "OCF_RESKEY_CRM_meta_"
+_PARAMETER = "OCF_RESKEY_"
 _EXIT_REASON = "ocf-exit-reason:"
 _OF_OTHER_ACTIONS = ("CLUSTERD_SESSION", f"{_META}on_fail", f"{_META}start_delay")
 
@@ -154,7 +156,15 @@ def _outcome(request: Run, result: Exited) -> str:
         return f"timed out after {request.timeout:g} s{left}"
     if result.errno is not None and not result.error:
         return f"failed: cannot run {request.argv[0]}: {os.strerror(result.errno)}"
-    last = result.error or _last_error(result.stderr)
+    params = {
+        name.removeprefix(_PARAMETER): value
+        for name, value in request.environment.items()
+        if name.startswith(_PARAMETER) and "CRM_meta" not in name
+    }
+    # The record does not say which parameters are private.
+    private = [name for name, value in params.items() if not value.startswith("/")]
+    stderr = mask_agent_output(_last_error(result.stderr), "", params, private)
+    last = result.error or stderr
     if result.status is not None:
         how = f" with exit code {result.status}"
     else:

@@ -189,7 +189,7 @@ def test_report_has_no_secret(node, tmp_path, options):
             for each in archive
         }
     assert [name for name, text in files.items() if MARKER in text] == []
-    assert "colour: green" in json.loads(files["config-show.json"])["text"]
+    assert "target-role: stopped" in json.loads(files["config-show.json"])["text"]
     assert len(json.loads(files["state.json"])["versions"]) == 2
     assert target.stat().st_mode & 0o077 == 0
 

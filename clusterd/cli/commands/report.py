@@ -1,12 +1,13 @@
 """`clusterctl report`: collect a diagnostic archive."""
 
+import base64
 import io
 import os
 import tarfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 import click
 
@@ -48,8 +49,9 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
     """Collect a diagnostic archive (FILE, .tar.gz) from all reachable nodes.
 
     It contains the cluster's state and each node's log, network and disk information.
-    Passwords, tokens and keys are masked. Without a daemon, only this machine is
-    covered. Review the archive before you share it.
+    Of parameters and attributes, it has only numbers, keywords, names, addresses and
+    paths; of a command, only the program; and of a URL, only the host. Without a
+    daemon, only this machine is covered. Review the archive before you share it.
 
     Examples:
       clusterctl report
@@ -58,7 +60,7 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
     stamp = time.strftime("%Y%m%d-%H%M%S")
     target = file or Path(f"clusterd-report-{stamp}.tar.gz")
     responses, texts = _collect_responses(session)
-    masker = ReportMasker(responses, _agents(session) if responses else None)
+    masker = _masker(session, responses) if responses else ReportMasker({}, None)
     names = _pseudonyms(responses) if sanitize else None
     texts |= dict(_collect_machine_facts(session))
     texts = {name: masker.mask_text(text) for name, text in texts.items()}
@@ -97,11 +99,22 @@ def _collect_responses(session: Session) -> tuple[dict[str, Json], dict[str, str
     return responses, texts
 
 
-def _agents(session: Session) -> Json:
-    try:
-        return session.client().request("agents", {}, REQUEST_TIMEOUT)
-    except ApiError:
-        return None
+def _masker(session: Session, responses: dict[str, Json]) -> ReportMasker:
+    def ask(method: str, **args: Json) -> Any:
+        try:
+            return session.client().request(method, args, REQUEST_TIMEOUT)
+        except ApiError:
+            return {}
+
+    names = {name for names in ask("names").values() for name in names}
+    contents = (
+        ask("file-get", name=each["name"], previous=is_previous).get("content", "")
+        for each in ask("files").get("files", ())
+        if each["kind"] == "file"
+        for is_previous in (False, True)
+    )
+    files = [base64.b64decode(each).decode(errors="replace") for each in contents]
+    return ReportMasker(responses, ask("agents"), names, files)
 
 
 def _collect_machine_facts(session: Session) -> Iterator[tuple[str, str]]:
@@ -113,6 +126,8 @@ def _collect_machine_facts(session: Session) -> Iterator[tuple[str, str]]:
         yield "facts.error", f"{error}\n"
         found = {}
     for node, texts in (found or {"this": machine_facts()}).items():
+        # COMPAT(0.6.0): This file of an old daemon has the resources' command lines.
+        texts.pop("systemctl-status.txt", None)
         for name, text in texts.items():
             yield f"machines/{node}/{name}", text
 

@@ -7,6 +7,7 @@ import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from typing import Generic, TypeAlias, TypeVar, assert_never, cast
 
 from clusterd import __version__
@@ -29,6 +30,7 @@ from clusterd.daemon.reload.helpers import HelperReloader
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
 from clusterd.executor.inputs import Input as ExecutorInput
+from clusterd.executor.results import mask_output
 from clusterd.host.clock import steady_time
 from clusterd.host.helpers.guard_client import GuardClient
 from clusterd.host.helpers.runner_client import RunnerClient, RunnerSettings
@@ -322,7 +324,9 @@ class BaseEngine(ABC, Generic[M_co]):
             stdin=invocation.stdin,
             timeout=operation.timeout,
         )
-        return await self._agent_calls.run(request)
+        exited = await self._agent_calls.run(request)
+        # Callers parse stdout, and show the exit reason.
+        return replace(exited, stderr=mask_output(operation, exited.stderr))
 
     def kill_agent(self, operation: str) -> None:
         """Kill the agent of an operation, which then counts as failed."""

@@ -12,10 +12,10 @@ from dataclasses import replace
 from clusterd.agent_calls.ocf import CHECK_LEVEL, exit_reason
 from clusterd.daemon.engine.base import AnyEngine
 from clusterd.executor.inputs import AgentExited
+from clusterd.executor.results import mask_output
 from clusterd.model.agent import REPORT, AgentName
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.result import ExitCode
-from clusterd.model.secrets import SecretMasker, secret_values
 from clusterd.model.status import Operation
 from clusterd.state.local.agent_reports import (
     RESOURCES_MAX,
@@ -93,12 +93,12 @@ class AgentReporter:
             return AgentReport(resource=name, note=_LATE)
         if exited.status != 0:
             # The agent's own reason often describes a normal state, such as a start.
-            note = exit_reason(_masked(call, exited.stderr))
-            note = note or f"the agent's report failed: {_reason(call, exited)}"
+            note = exit_reason(exited.stderr)
+            note = note or f"the agent's report failed: {_reason(exited)}"
             return AgentReport(resource=name, note=short_note(note))
         if len(exited.stdout) > _OUTPUT_MAX:
             return AgentReport(resource=name, note="the agent's report is too long")
-        columns = parse_columns(_masked(call, exited.stdout))
+        columns = parse_columns(mask_output(call, exited.stdout))
         return AgentReport(resource=name, columns=columns)
 
     async def _report_call(self, name: ResourceName) -> Operation | None:
@@ -141,7 +141,7 @@ async def validate_resources(
         if not exited.timed_out:
             results[position] = ValidationResult(
                 is_finished=exited.status is not None,
-                reason="" if exited.status == 0 else _reason(call, exited),
+                reason="" if exited.status == 0 else _reason(exited),
                 is_invalid=exited.status == ExitCode.NOT_CONFIGURED,
             )
 
@@ -151,13 +151,8 @@ async def validate_resources(
     return tuple(results)
 
 
-def _masked(call: Operation, text: str) -> str:
-    """Mask the secrets in the parameters; the runner has masked `secret:NAME`."""
-    return SecretMasker(secret_values(call.params, call.private)).mask(text)
-
-
-def _reason(call: Operation, exited: AgentExited) -> str:
-    reason = exit_reason(_masked(call, exited.stderr)) or exited.error
+def _reason(exited: AgentExited) -> str:
+    reason = exit_reason(exited.stderr) or exited.error
     if exited.signal is not None:
         return reason or f"signal {exited.signal}"
     return reason or f"exit code {exited.status}"

@@ -17,6 +17,7 @@ from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits, traits_of
 from clusterd.model.agent import AgentMetadata, AgentName, Standard
 from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.secrets import SecretMasker, secret_with_parts
 from clusterd.node.effects import CallFenceAgent, DescribeFenceAgents, KillFenceAgent
 from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
 from clusterd.wire.peer_calls import FENCE, GRACE, fence_answer
@@ -108,14 +109,12 @@ class FenceCalls:
 
 
 def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
-    stdout, stderr = exited.stdout, exited.stderr
-    for each in sorted(secrets, key=len, reverse=True):
-        stdout, stderr = stdout.replace(each, "***"), stderr.replace(each, "***")
+    masker = SecretMasker(part for each in secrets for part in secret_with_parts(each))
     return Answer(
         status=exited.status,
         timed_out=exited.timed_out,
         error=exited.error if exited.errno is not None else "",
-        stdout=stdout,
-        stderr=stderr,
+        stdout=masker.mask(exited.stdout),
+        stderr=masker.mask(exited.stderr),
         duration=exited.duration,
     )

@@ -51,3 +51,88 @@ def test_journal_that_a_node_masked_partly_is_masked_completely():
 
 def test_text_that_is_not_yaml_is_dropped():
     assert "1234" not in masked("params: {pin: 1234", AGENTS)[1]
+
+
+def shown(name, value):
+    """Return a parameter as the state in a report has it."""
+    answer = {"agent": "test:Db", "params": {name: value}}
+    masker = ReportMasker({"state": answer}, AGENTS, {"node01"})
+    return json.loads(masker.mask_answer(answer))["params"][name]
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "expected"),
+    [
+        ("command", "redis-server --port 6400 --requirepass x", "redis-server ***"),
+        ("command", "sh -c 'mysqladmin -umonitor -pswordfish ping'", "sh ***"),
+        ("command", "PGPASSWORD=x psql", "***"),
+        ("check", "/usr/bin/check swordfish", "/usr/bin/check ***"),
+        ("options", "swordfish --quiet", "***"),
+        ("url", "https://u:p@w@example.org:8/T01/x?y", "https://example.org:8/***"),
+        ("url", "https://example.org?x", "https://example.org/***"),
+        ("testurl", "/hooks/swordfish", "***"),
+        ("dsn", "host=db user=shop pw=x", "***"),
+        ("login", "swordfish", "***"),
+        ("login", "/k3Jx9QmZp2Lw", "***"),
+        ("pin", "1234", "***"),
+    ],
+)
+def test_only_the_harmless_part_of_a_value_is_shown(name, value, expected):
+    assert shown(name, value) == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("port", "3306"),
+        ("wait", "1.5s"),
+        ("strict", "yes"),
+        ("ip", "2001:db8::1/64"),
+        ("peers", "node01=192.0.2.1:4567 node01"),
+        ("nic", "enp3s0"),
+        ("config", "/etc/postgresql/15/main/pg_hba.conf"),
+        ("pin", "secret:db"),
+    ],
+)
+def test_harmless_value_is_shown(name, value):
+    assert shown(name, value) == value
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "clones: {c: {rejoin-command: /bin/rejoin zq, rejoin-if: /bin/if zq}}",
+        "nodes: {n1: {attributes: {login: zq}}}",
+        "resources: {a: {meta: {extra: {note: zq}}, description: zq}}",
+        "resources: {a: {params: {<<: {login: zq}, list: [zq]}}}",
+        "cluster: {properties: {extra: {login: zq}, tiebreaker: 'x://u:zq@h/zq'}}",
+        "load-balancers: {w: {listeners: {l: {routes: [{header: 'A: zq'}]}}}}",
+        "resources: &a {a: *a, b: zq}",
+    ],
+)
+def test_values_outside_of_parameters_are_hidden(text):
+    assert "zq" not in masked(text, AGENTS)[1]
+
+
+def test_attributes_messages_and_output_are_hidden():
+    answer = {
+        "attributes": [{"name": "a", "value": "zq"}, {"name": "b", "value": "100"}],
+        "holds": [{"author": "alice", "message": "zq"}],
+        "entries": [{"author": "alice", "cause": "zq"}, {"cause": "n1 is lost"}],
+        "failure": {"output": "zq", "reason": "timed out"},
+    }
+
+    text = ReportMasker({"state": answer}, AGENTS).mask_answer(answer)
+
+    assert "zq" not in text
+    assert all(each in text for each in ("100", "n1 is lost", "timed out"))
+
+
+def test_hidden_values_and_managed_files_are_masked_in_the_journal():
+    answer = {"agent": "test:Db", "params": {"command": "check start swordfish node01"}}
+    files = ["[db]\nlogin Tr0ub4dor\n"]
+    masker = ReportMasker({"state": answer}, AGENTS, {"node01"}, files)
+
+    text = masker.mask_text("start failed on node01: swordfish, Tr0ub4dor")
+
+    assert text == "start failed on node01: ***, ***"

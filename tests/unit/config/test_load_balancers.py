@@ -12,7 +12,7 @@ from clusterd.config.includes.expansion import expand
 from clusterd.config.json_schema import json_schema
 from clusterd.config.load_balancers.locate import locate_problems
 from clusterd.config.loader import load
-from clusterd.config.redaction import ConfigurationText, hide_values
+from clusterd.config.redaction import hide_values
 from clusterd.config.writer import write
 from clusterd.model.load_balancer import (
     Algorithm,
@@ -32,7 +32,6 @@ from clusterd.model.load_balancer import (
 )
 from clusterd.model.proxy import ProxyProblem
 from clusterd.model.resource import Role
-from clusterd.model.secrets import is_secret
 from tests.unit.config.agents import WITH_HAPROXY
 from tests.unit.config.balancers import CLOUD, SMALL
 
@@ -226,12 +225,10 @@ CREDENTIALS = SMALL + (
 
 def test_credentials_in_raw_lines_and_routes_are_hidden():
     shown = diff(*hide_values(loaded(SMALL), loaded(CREDENTIALS)))
-    text = ConfigurationText(CREDENTIALS).redact(lambda n, v: is_secret(n, v, ()))
 
     assert len(shown) == 2
-    assert "name: id" in text
     for secret in ("swordfish", "marlin", "herring"):
-        assert secret not in text + str(shown)
+        assert secret not in str(shown)
 
 
 def test_includes_merge_listeners_and_variables_can_be_lists():

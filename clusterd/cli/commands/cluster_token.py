@@ -12,6 +12,7 @@ from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock, format_span
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, session_options
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session, now_wall
 
 
@@ -75,6 +76,7 @@ def token(
       clusterctl cluster token --list
       clusterctl cluster token --revoke 3fa94c01b7de
     """
+    protect_stdout()
     creates = bool(witness or remote or uses or labels or count > 1)
     if (witness and remote) or creates + is_list + (revoke is not None) > 1:
         raise CommandLineError(

@@ -25,6 +25,7 @@ from clusterd.cli.config_files import (
 from clusterd.cli.config_rebase import fetch_versions
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.render.config import (
     format_diagnostics,
     render_comparison,
@@ -65,6 +66,7 @@ def show(session: Session, version: int | None) -> None:
       clusterctl config show > site.yaml
       clusterctl config show --version 12
     """
+    protect_stdout()
     response = session.query("config-show", {"version": version})
     shown = cast("ConfigurationAnswer", response)
     if session.output == "json":
@@ -169,6 +171,7 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
       clusterctl config diff site.yaml
       clusterctl config diff --version 12  changes since version 12
     """
+    protect_stdout()
     file = read_config_file(options) if version is None else None
     args: dict[str, Json] = {"version": version, **(file.request if file else {})}
     response = cast(

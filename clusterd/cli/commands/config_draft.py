@@ -15,6 +15,7 @@ from clusterd.cli.drafts import Draft, active_draft, load_draft
 from clusterd.cli.errors import CommandLineError, api_error
 from clusterd.cli.options import FORMATS, completer, session_options
 from clusterd.cli.preview_documents import ComparisonDocument
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session
 
 
@@ -125,6 +126,7 @@ def diff(session: Session, name: str | None) -> int:
     Examples:
       clusterctl config draft diff
     """
+    protect_stdout()
     selected = _select_draft(name)
     response = diff_config(session, selected.text, f"draft {selected.name}")
     if session.is_data_output:

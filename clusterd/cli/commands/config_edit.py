@@ -23,6 +23,7 @@ from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
 from clusterd.cli.errors import CommandLineError, format_error
 from clusterd.cli.options import session_options
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Edit, Put, value_of
 from clusterd.config.editing.document import YamlDocument
@@ -209,6 +210,7 @@ def export(session: Session) -> None:
       clusterctl config export -o json
       clusterctl config export -o commands > recreate.sh
     """
+    protect_stdout()
     text = working_text(session)
     with translate_edit_errors():
         if session.output == "commands":

@@ -3,7 +3,6 @@
 import shlex
 from collections import Counter
 from collections.abc import Sequence
-from pathlib import Path
 from typing import TypedDict
 
 import click
@@ -12,6 +11,7 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.options import session_options
+from clusterd.cli.private_files import protect_stdout, write_private_text
 from clusterd.cli.session import Session
 from clusterd.config.diagnostic import render_all
 from clusterd.config.import_report import Disposition, ImportNote
@@ -86,6 +86,7 @@ def import_(
     """
     from clusterd.cli import import_formats  # noqa: PLC0415  # Loads lxml and yaml.
 
+    protect_stdout()
     if bool(files) == (file_option is not None):
         raise CommandLineError("specify either FILE or --file (- for stdin)")
     try:
@@ -105,7 +106,7 @@ def import_(
         session.print_result(ImportDocument, document, result.text.rstrip("\n"))
     if out is not None:
         with file_errors(out):
-            Path(out).write_text(result.text, encoding="utf-8")
+            write_private_text(out, result.text)
     for each in result.notes if report else summarize(result.notes):
         session.inform(each.render(result.name))
     session.inform(f"{result.name}: imported; {_totals(result.notes)}")

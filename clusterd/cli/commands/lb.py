@@ -26,6 +26,7 @@ from clusterd.cli.options import (
     message_option,
     session_options,
 )
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.render.load_balancers import (
     render_balancers,
     render_load_balancer,
@@ -226,6 +227,7 @@ def render(session: Session, name: str, node: str | None) -> None:
     Examples:
       clusterctl lb render web
     """
+    protect_stdout()
     args: dict[str, Json] = {"balancer": name, "node": node}
     response = session.query("lb-render", args, STATISTICS_TIMEOUT)
     answer = cast("ProxyConfigurationAnswer", response)
@@ -246,6 +248,7 @@ def export(session: Session, name: str) -> None:
       clusterctl lb export lb-1a2b3c4d
       clusterctl config apply site.yaml --adopt lb-1a2b3c4d
     """
+    protect_stdout()
     answer = cast("ExportAnswer", session.query("lb-export", {"balancer": name}))
     session.print_result(ExportAnswer, answer, answer["text"].rstrip("\n"))
 

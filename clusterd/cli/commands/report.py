@@ -2,7 +2,6 @@
 
 import base64
 import io
-import os
 import tarfile
 import time
 from collections.abc import Iterator
@@ -17,6 +16,7 @@ from clusterd.api.protocol import Json
 from clusterd.cli.click_types import Command
 from clusterd.cli.errors import file_errors
 from clusterd.cli.options import session_options
+from clusterd.cli.private_files import open_private
 from clusterd.cli.report_masking import Pseudonyms, ReportMasker
 from clusterd.cli.session import Session
 from clusterd.host.machine_facts import machine_facts
@@ -69,7 +69,7 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
     }
     with (
         file_errors(target),
-        open(target, "xb", opener=_open_private) as archive,
+        open(target, "xb", opener=open_private) as archive,
         tarfile.open(target, "w:gz", archive) as bundle,
     ):
         for name, text in texts.items():
@@ -79,10 +79,6 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
             _add(bundle, path, content)
     session.write(str(target))
     session.inform(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")
-
-
-def _open_private(path: str, flags: int) -> int:
-    return os.open(path, flags, 0o600)
 
 
 def _collect_responses(session: Session) -> tuple[dict[str, Json], dict[str, str]]:

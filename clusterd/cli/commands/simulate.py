@@ -30,6 +30,7 @@ from clusterd.cli.errors import CommandLineError, file_errors
 from clusterd.cli.layout import line
 from clusterd.cli.options import DOCUMENT_FORMATS, saved_option, session_options
 from clusterd.cli.preview import with_config_text
+from clusterd.cli.private_files import protect_stdout, write_private_text
 from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.replay import (
     list_saved_inputs,
@@ -314,6 +315,7 @@ def _write(
 ) -> None:
     suffix, text = _FILE_FORMATS[output_format]
     if out is None:
+        protect_stdout()
         for each in simulations:
             session.write(text(each.decision))
         return
@@ -323,4 +325,6 @@ def _write(
         for each in simulations:
             file = each.scenario.title
             name = "stdin" if file == "-" else Path(file).stem
-            (directory / f"{name}.{suffix}").write_text(text(each.decision) + "\n")
+            write_private_text(
+                directory / f"{name}.{suffix}", text(each.decision) + "\n"
+            )

@@ -17,6 +17,7 @@ from clusterd.cli.commands.user_token import ROLES, token
 from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
 from clusterd.cli.options import FORMATS, Duration, session_options
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session, now_wall
 
 
@@ -61,6 +62,7 @@ def create(session: Session, name: str, role: str, valid_for: float | None) -> N
       clusterctl user create alice --role operate > alice.access
       clusterctl user create grafana --valid-for 90d > grafana.access
     """
+    protect_stdout()
     args: dict[str, Json] = {"name": name, "role": role, "valid_for": valid_for}
     created = cast("AccessDocument", session.change("user-create", args))
     hint = "On the client, run: clusterctl context add FILE"

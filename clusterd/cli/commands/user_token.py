@@ -13,6 +13,7 @@ from clusterd.cli.direct_changes import direct_change
 from clusterd.cli.durations import format_clock
 from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, session_options
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session, now_wall
 
 ROLES = ("read", "operate", "admin")
@@ -72,6 +73,7 @@ def token(
       clusterctl user token --list
       clusterctl user token --revoke 3fa94c01b7de
     """
+    protect_stdout()
     has_limits = only is not None or valid_for is not None
     if revoke is not None and not (name or has_limits or is_list):
         session.change("user-token-revoke", {"id": revoke})
@@ -135,6 +137,7 @@ def ui(session: Session, url: str, role: str | None, valid_for: float | None) ->
       clusterctl ui --role read
       clusterctl ui --url https://node1.example.org:7440
     """
+    protect_stdout()
     base = _base_url(url)
     args: dict[str, Json] = {"role": role, "valid_for": valid_for}
     code = cast("NewUserTokenDocument", session.change("login-code", args))

@@ -7,10 +7,10 @@ from collections.abc import Collection
 from clusterd.api.backend import Backend
 from clusterd.api.peers import inspect_files
 from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.format_changes import FILE_ACCESS_FORMAT
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.documents import HealthCheckDocument
-from clusterd.state.formats import FORMAT_2
 from clusterd.state.local.file_reports import FileQuery
 from clusterd.state.replicated import Replicated
 from clusterd.views.files import (
@@ -41,7 +41,7 @@ async def check_files(
     """Return the `files` check of those nodes; none if this node cannot make it."""
     state, live = backend.state(), backend.live()
     own = state.member(live.node)
-    if own is None or own.is_witness or state.format < FORMAT_2:
+    if own is None or own.is_witness:
         return []
     metadata: dict[AgentName, AgentMetadata] = {}
     with contextlib.suppress(TimeoutError):
@@ -50,9 +50,17 @@ async def check_files(
             metadata = {each.name: each for each in await backend.agents(used)}
     compared = compared_files(state, metadata)
     names, stamps = compared_by_node(state, compared), await stamps_by_node(state)
+    public = tuple(
+        each.name
+        for each in state.files
+        if not each.is_agent and each.current.access.is_public
+        if state.format >= FILE_ACCESS_FORMAT
+    )
     queries = {
         each.name: FileQuery(
-            stamps=stamps[each.name], compared=tuple(names.get(each.name, ()))
+            stamps=stamps[each.name],
+            compared=tuple(names.get(each.name, ())),
+            described=() if each.is_remote else public,  # It may run an old version.
         )
         for each in state.hosts
         if each.name in responding

@@ -110,7 +110,7 @@ async def inspect_files(
     return tuple(
         NodeFiles(node=node, error=files.text)
         if isinstance(files, Failure)
-        else NodeFiles(node=node, managed=files.managed, digests=files.digests)
+        else replace(files, node=node, error="")
         for node, files in found.by_node.items()
     )
 

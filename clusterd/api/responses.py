@@ -137,10 +137,14 @@ class FileNodeDocument(TypedDict):
 
 
 class FileChangeDocument(TypedDict):
-    """The result of changing a managed file; `digest` is null after its removal."""
+    """The result of changing a managed file; `digest` is null after its removal.
+
+    `access` is its mode and owner, as in `640 root:daemon`; empty for an agent.
+    """
 
     name: str
     digest: str | None
+    access: NotRequired[str]
     index: int
     changed: bool
     dry_run: bool
@@ -211,6 +215,7 @@ class LeaveDocument(TypedDict):
     node: str
     index: int
     alone: bool
+    kept_secrets: NotRequired[list[str]]
 
 
 class HandOverDocument(TypedDict):

@@ -86,7 +86,8 @@ def _print_change(session: Session, answer: FileChangeDocument, action: str) -> 
     elif answer["dry_run"]:
         action = f"would be {action}"
     digest = f" (sha256 {answer['digest'][:12]})" if answer["digest"] else ""
-    session.write(f"{answer['name']} {action}{digest}")
+    access = f", mode {answer['access']}" if answer.get("access") else ""
+    session.write(f"{answer['name']} {action}{digest}{access}")
     if answer["nodes"]:
         session.print_lines(render_nodes(answer["nodes"], session.table_width))
     for each in answer["warnings"]:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
 from clusterd.model.agent import AgentName
+from clusterd.model.file_access import Access
 
 FILE_BYTES_MAX = 256 * 1024
 PATH_LENGTH_MAX = 400
@@ -39,6 +40,19 @@ class FileVersion:
     """Empty in a remote member's view."""
     author: str = ""
     wall: float = 0.0
+
+    @property
+    def access(self) -> Access:
+        """The mode, owner and group."""
+        owner, group = self.owner or "root", self.group or "root"
+        return Access(mode=self.mode, owner=owner, group=group)
+
+    def with_access(self, access: Access) -> "FileVersion":
+        """Return this version with another mode, owner and group."""
+        if access == self.access:
+            return self
+        owner, group = ("" if e == "root" else e for e in (access.owner, access.group))
+        return replace(self, mode=access.mode, owner=owner, group=group)
 
     def description(self) -> "FileVersion":
         """Return the part that identifies the version: no content, author or time."""

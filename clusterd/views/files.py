@@ -82,6 +82,7 @@ def file_findings(
     """Yield the severity, description and suggested fix of each difference."""
     for file in state.files:
         yield from _managed_findings(file.name, reports)
+        yield from _exposure(file.name, reports)
         for name in file.current.resources:
             if state.configuration.top_of(ResourceName(name)) is None:
                 text = f"file {file.name} is meant for {name}, which is not configured"
@@ -135,6 +136,25 @@ def _managed_findings(name: str, reports: Sequence[NodeFiles]) -> Iterator[_Find
             case _:
                 text = f"{what} is not yet written on {where}"
                 yield "warning", text, f"clusterctl file show {name}"
+
+
+def _exposure(name: str, reports: Sequence[NodeFiles]) -> Iterator[_Finding]:
+    """Report a public file that has replaced a private one."""
+    originals = {
+        each.node: local.private_original
+        for each in reports
+        if (local := each.local.get(name)) and local.private_original
+        if not local.has_closed_directory
+    }
+    if originals:
+        node, saved = next(iter(originals.items()))
+        yield (
+            "warning",
+            f"every account can read file {name}, unlike the one that it has replaced"
+            f" on {abbreviate(originals)}",
+            f"clusterctl file install {name} --mode 640 --owner USER:GROUP, and change"
+            f" its passwords; if it has none, delete {saved} on {node}",
+        )
 
 
 def _differences(

@@ -83,6 +83,7 @@ from clusterd.state.local.file_reports import (
     FileQuery,
     FileReport,
     FileState,
+    LocalFile,
     NodeFiles,
 )
 from clusterd.state.local.haproxy_reports import Balancer, Server
@@ -190,6 +191,8 @@ class FakeBackend:
     behind_secrets: tuple[str, ...] = ()
     """The secrets whose current revision no node has installed."""
     file_reports: dict[str, FileReport] = field(default_factory=dict)
+    local_files: dict[str, LocalFile] = field(default_factory=dict)
+    """What each node has at any path."""
     drained: dict[str, str] = field(default_factory=dict)
     """The server states set on load balancers."""
     proxy_errors: dict[str, str] = field(default_factory=dict)
@@ -493,7 +496,8 @@ class FakeBackend:
             or FileReport(state=FileState.CURRENT if stamp else FileState.REMOVED)
             for name, stamp in query.stamps.items()
         }
-        return NodeFiles(node=node, managed=managed)
+        local = dict.fromkeys(query.described, self.local_files.get(node, LocalFile()))
+        return NodeFiles(node=node, managed=managed, local=local)
 
     def vitals(self, node: NodeName) -> Vitals | None:
         """Return a node's health data."""

@@ -2,6 +2,7 @@
 
 import json
 import shlex
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -106,6 +107,24 @@ def _mount_namespaces():
 def _join(voter: Host, node: Host, *options: str) -> None:
     done = node.join(voter.token(*options))
     assert done.returncode == 0, done.stderr
+
+
+def test_file_keeps_the_mode_and_owner_of_the_one_that_it_replaces_on_another_node():
+    with machines("n1", "n2", kind=Host) as (n1, n2):
+        n1.bootstrap()
+        _join(n1, n2)
+        n2.wait("its lease", n2.is_online_with_lease)
+        (n2.etc / "app.ini").write_text("password = old")
+        (n2.etc / "app.ini").chmod(0o640)
+        shutil.chown(n2.etc / "app.ini", "root", "daemon")
+        (source := n1.root / "app.ini").write_text("password = new")
+        source.chmod(0o644)
+
+        n1.must("file", "install", str(source), str(n1.root / "etc/app.ini"))
+
+        for file in (n1.etc / "app.ini", n2.etc / "app.ini"):
+            assert file.read_text() == "password = new"
+            assert (file.stat().st_mode & 0o777, file.group()) == (0o640, "daemon")
 
 
 def test_late_joiner_and_remote_member_get_the_files_before_their_first_probe():

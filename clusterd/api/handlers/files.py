@@ -13,9 +13,15 @@ from clusterd.api.context import RequestContext
 from clusterd.api.errors import (
     RequestRefusedError,
     from_refusal,
-    not_finalized,
     request_error,
     usage_error,
+)
+from clusterd.api.file_access import (
+    first_access,
+    later_access,
+    local_files,
+    refuse_exposure,
+    without_new_readers,
 )
 from clusterd.api.file_checks import stamps_by_node
 from clusterd.api.handlers.config import reload_agent_metadata
@@ -31,7 +37,7 @@ from clusterd.api.responses import (
     FileStatusDocument,
 )
 from clusterd.model.agent import AgentName
-from clusterd.model.format_changes import MANAGED_FILES_FORMAT
+from clusterd.model.file_access import Access
 from clusterd.model.managed_file import (
     FILE_BYTES_MAX,
     FileNeeds,
@@ -71,16 +77,19 @@ async def set_file(
     owner: str | None = None,
     group: str | None = None,
     resources: Texts | None = None,
+    source_mode: str = "644",
     no_wait: bool = False,
 ) -> FileChangeDocument:
     """Install an agent or a configuration file, and report the outcome on each node.
 
     `name` is an agent name or an absolute path, `content` is Base64, and `mode` is
     octal text. An omitted argument keeps its value, so `name` alone rewrites the copies
-    that were changed locally. Agents are not linted here. With `no_wait`, `nodes` is
-    empty.
+    that were changed locally. The first version gets the mode and owner of the file
+    that it replaces, or else `source_mode`, that of the file from which `content`
+    comes. Only `mode` lets every account read a file that was protected. Agents are not
+    linted here. With `no_wait`, `nodes` is empty.
     """
-    state, name = _writable_state(context), _full_name(name)
+    state, name = context.state(), _full_name(name)
     old, is_agent = find_file(state, name), not name.startswith("/")
     if old is None and content is None:
         raise from_refusal(unknown_file(name))
@@ -96,12 +105,23 @@ async def set_file(
         digest=digest_of(data),
         size=len(data),
         content=data,
-        mode=base.mode if mode is None else _mode(mode),
-        owner=base.owner if owner is None else _account("owner", owner),
-        group=base.group if group is None else _account("group", group),
         resources=base.resources if resources is None else _resources(resources),
         author=context.request.author,
         wall=context.backend.now_wall(),
+    )
+    if not is_agent and None in (mode, owner) and context.previous_reply() is None:
+        version = await _with_default_access(
+            context,
+            SetFile(name=name, version=version),
+            Access(mode=_mode(source_mode)),
+            has_mode=mode is not None,
+            has_owner=owner is not None,
+        )
+    version = replace(
+        version,
+        mode=version.mode if mode is None else _mode(mode),
+        owner=_account("owner", version.owner if owner is None else owner),
+        group=_account("group", version.group if group is None else group),
     )
     is_same = old is not None and old.current.description() == version.description()
     if is_same and context.previous_reply() is None:
@@ -113,14 +133,56 @@ async def set_file(
     return await _change(context, name, command, no_wait=no_wait)
 
 
+async def _with_default_access(
+    context: RequestContext,
+    command: SetFile,
+    source: Access,
+    *,
+    has_mode: bool,
+    has_owner: bool,
+) -> FileVersion:
+    """Return the command's version with the access that the nodes' files suggest."""
+    state, name, version = context.state(), command.name, command.version
+    old = find_file(state, name)
+    files = await local_files(context, name, simulate_commands(state, (command,)))
+    is_new = old is None or old.current.digest != version.digest
+    if old is None:
+        access = first_access(name, source, files, state, has_owner=has_owner)
+    elif has_mode:
+        return version
+    else:
+        access = later_access(version, files, is_new=is_new)
+    if is_new and not has_mode:
+        refuse_exposure(name, access.mode, source.mode, files)
+    return version.with_access(access)
+
+
 @_changing("file-rollback", Role.ADMIN)
 async def roll_back_file(
     context: RequestContext, *, name: str, no_wait: bool = False
 ) -> FileChangeDocument:
-    """Exchange the current and the previous version of a managed file."""
+    """Exchange the current and the previous version of a managed file.
+
+    The file keeps its mode and owner if the previous version was more readable.
+    """
     name, wall = _full_name(name), context.backend.now_wall()
-    command = RollBackFile(name=name, author=context.request.author, wall=wall)
-    return await _change(context, name, command, no_wait=no_wait)
+    state, author = context.state(), context.request.author
+    command: Command = RollBackFile(name=name, author=author, wall=wall)
+    old, notes = find_file(state, name), []
+    if old and old.previous and not old.is_agent:
+        files = await local_files(context, name, state)
+        current = old.current.with_access(later_access(old.current, files, is_new=True))
+        version = without_new_readers(old.previous, current)
+        if version != old.previous:
+            command = SetFile(
+                name=name, version=replace(version, author=author, wall=wall)
+            )
+            notes.append(
+                f"{name} stays {version.access}, although its previous version was"
+                f" {old.previous.access}; `file install --mode` changes that"
+            )
+    answer = await _change(context, name, command, no_wait=no_wait)
+    return {**answer, "warnings": [*notes, *answer["warnings"]]}
 
 
 @_changing("file-remove", Role.ADMIN)
@@ -168,13 +230,6 @@ async def get_file(
     return {"content": base64.b64encode(version.content).decode()}
 
 
-def _writable_state(context: RequestContext) -> Replicated:
-    state = context.state()
-    if state.format < MANAGED_FILES_FORMAT:
-        raise not_finalized()
-    return state
-
-
 def _known_file(context: RequestContext, name: str) -> ManagedFile:
     name = _full_name(name)
     file = find_file(context.state(), name)
@@ -219,7 +274,7 @@ def _mode(text: str) -> int:
 
 def _account(key: str, name: str) -> str:
     if name and (not _ACCOUNT.fullmatch(name) or name.isdigit()):
-        hint = "use a name; each node looks up its own number"
+        hint = "give a name with --owner; each node looks up its own number"
         raise usage_error(f"invalid {key} {name!r}", hint)
     return name
 
@@ -237,7 +292,7 @@ def _resources(given: Texts) -> Texts:
 async def _change(
     context: RequestContext, name: str, command: Command, *, no_wait: bool
 ) -> FileChangeDocument:
-    before = _writable_state(context)
+    before = context.state()
     if context.previous_reply() is not None:
         return _answer(context, name, before, [], would_change=False)
     simulated = simulate_commands(before, (command,))
@@ -323,6 +378,7 @@ def _answer(
     return {
         "name": name,
         "digest": None if file is None else file.current.digest,
+        "access": "" if file is None or file.is_agent else str(file.current.access),
         "index": state.index,
         "changed": would_change and not is_dry,
         "dry_run": is_dry,
@@ -355,8 +411,8 @@ def _document(file: ManagedFile, needs: set[FileNeeds]) -> FileDocument:
         "digest": version.digest,
         "size": version.size,
         "mode": f"{version.mode:04o}",
-        "owner": version.owner or "root",
-        "group": version.group or "root",
+        "owner": version.access.owner,
+        "group": version.access.group,
         "resources": list(version.resources),
         "used_by": users_of(file, needs),
         "author": version.author,

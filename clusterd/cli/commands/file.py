@@ -30,6 +30,7 @@ from clusterd.cli.options import (
     completion_session,
     session_options,
 )
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session, now_wall
 from clusterd.state.name_lists import abbreviate
 
@@ -62,11 +63,13 @@ def file() -> None:
 @click.option(
     "--mode",
     metavar="OCTAL",
-    help="Permissions, such as 640.  [default: those of FILE]",
+    help="Permissions, such as 640.  [default: those of the file that it"
+    " replaces, or else of FILE]",
 )
 @click.option(
     "--owner", metavar="USER[:GROUP]",
-    help="Owner, looked up on each node.  [default: root; without PATH, that of FILE]",
+    help="Owner, looked up on each node.  [default: that of the file that it replaces,"
+    " or else root]",
 )  # fmt: skip
 @click.option(
     "--resource", "resources", multiple=True, metavar="NAME",
@@ -88,8 +91,9 @@ def install(
 
     A remote member gets it only if one of its resources needs it. A local file at PATH
     is saved beside it. A new version keeps the options of the one before, and restarts
-    no resource. Use `secret set` for passwords. Exits with 1 if a node cannot write the
-    file, and with 3 if an online node has not confirmed it.
+    no resource. Only --mode lets every account read a file that was protected. Exits
+    with 1 if a node cannot write the file, and with 3 if an online node has not
+    confirmed it.
 
     Examples:
       clusterctl file install /etc/haproxy/haproxy.cfg
@@ -100,15 +104,24 @@ def install(
     if not name.startswith("/"):
         raise CommandLineError(f"PATH must be absolute: {name}")
     args: dict[str, Json] = {"name": name, "content": read_content(source)}
-    if all(each["name"] != name for each in session.query_list("files", "files")):
-        mode = mode or f"{stat.S_IMODE(source.stat().st_mode) & 0o777:03o}"
-        owner = _owner_of(source) if owner is None and path is None else owner
+    args["source_mode"] = f"{stat.S_IMODE(source.stat().st_mode) & 0o777:03o}"
     args["mode"] = mode
+    if _is_first_version_on_old_daemon(session, name):
+        args["mode"] = mode or args["source_mode"]
+        owner = _owner_of(source) if owner is None and path is None else owner
     if owner is not None:
         args["owner"], _, args["group"] = owner.partition(":")
     if resources:
         args["resources"] = [each for each in resources if each]
     return change_file(session, "file-set", args, options, "installed")
+
+
+def _is_first_version_on_old_daemon(session: Session, name: str) -> bool:
+    """COMPAT(0.6.0): It ignores `source_mode`, and would make a private file public."""
+    daemon = cast("dict[str, str]", session.query("version"))
+    return daemon["version"].startswith("0.6.") and all(
+        each["name"] != name for each in session.query_list("files", "files")
+    )
 
 
 def _owner_of(source: Path) -> str:
@@ -139,6 +152,8 @@ def sync(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
 @change_command
 def rollback(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Go back to the previous version of a file; a second rollback undoes this.
+
+    The file does not become more readable.
 
     Examples:
       clusterctl file rollback /etc/haproxy/haproxy.cfg
@@ -234,6 +249,8 @@ def get(session: Session, name: str, *, previous: bool) -> None:
     response = session.query("file-get", {"name": name, "previous": previous})
     document = cast("FileContentDocument", response)
     content = base64.b64decode(document["content"])
+    if name.startswith("/"):
+        protect_stdout()
     if session.is_data_output:
         session.print_document(FileContentDocument, document)
     elif session.is_interactive:

@@ -103,6 +103,7 @@ class FileWriter:
                     for name, stamp in query.stamps.items()
                 },
                 digests=self._store.digests(query.compared),
+                local={each: self._store.describe(each) for each in query.described},
             )
 
         return await asyncio.to_thread(read)

@@ -23,9 +23,11 @@ from clusterd.host.agent_files import (
 )
 from clusterd.host.files import write_atomically
 from clusterd.host.storage.file_directory import Directory, FileFacts, open_directory
+from clusterd.host.storage.file_readers import access_of, has_closed_directory
 from clusterd.model.agent import AgentName
+from clusterd.model.file_access import is_public
 from clusterd.model.managed_file import FileVersion, ManagedFile, digest_of
-from clusterd.state.local.file_reports import FileReport, FileState
+from clusterd.state.local.file_reports import FileReport, FileState, LocalFile
 
 COMPARED_BYTES_MAX = 1024 * 1024
 
@@ -38,6 +40,8 @@ class _Record:
     stamp: str = ""
     digest: str = ""
     original: str = ""
+    original_mode: int | None = None
+    """The mode with which `original` returns; None if it still has it."""
 
 
 class FileStore:
@@ -62,7 +66,11 @@ class FileStore:
         """
         try:
             data = json.loads(self._index.read_bytes())
-            self._records = {k: _Record(**v) for k, v in data["files"].items()}
+            modes = data.get("modes", {})
+            self._records = {
+                k: _Record(**v, original_mode=modes.get(k))
+                for k, v in data["files"].items()
+            }
             self._log_index = int(data["index"])
         except (OSError, ValueError, KeyError, TypeError, AttributeError):
             self._records, self._log_index = {}, 0
@@ -133,6 +141,20 @@ class FileStore:
             return FileReport(state=FileState.EDITED, detail=detail)
         return FileReport(state=FileState.CURRENT, detail=self.note(file.name))
 
+    def describe(self, name: str) -> LocalFile:
+        """Say who may read what is at a path, whether or not it is managed."""
+        path, record = Path(name), self._records.get(name)
+        private_original = ""
+        if record is not None and record.original:
+            saved = access_of(path.with_name(record.original))
+            if saved and not is_public(record.original_mode or saved.mode):
+                private_original = str(path.with_name(record.original))
+        return LocalFile(
+            access=access_of(path),
+            has_closed_directory=has_closed_directory(path),
+            private_original=private_original,
+        )
+
     def digests(self, names: Iterable[str]) -> dict[str, str]:
         """Return the digests of agents and small regular files; "" for missing ones."""
         found: dict[str, str] = {}
@@ -177,6 +199,7 @@ class FileStore:
                 self._set_record(name, record)
             if saved or found != facts:  # A saved file must not share its inode.
                 directory.write(path.name, content, facts)
+                record = _protect_saved(directory, path.name, record, facts.mode)
         self._set_record(name, replace(record, stamp=file.stamp, digest=facts.digest))
         self._notes[name] = saved and f"local file saved as {path.with_name(saved)}"
 
@@ -207,7 +230,9 @@ class FileStore:
         records = {k: v for k, v in self._records.items() if k != name}
         records |= {} if record is None else {name: record}
         files = {k: asdict(v) for k, v in records.items()}
-        text = json.dumps({"index": self._log_index, "files": files})
+        # COMPAT(0.6.0): It would discard an index with an unknown key in a record.
+        modes = {k: v.pop("original_mode") for k, v in files.items()}
+        text = json.dumps({"index": self._log_index, "files": files, "modes": modes})
         write_atomically(self._index, text.encode())
         self._records = records
 
@@ -217,6 +242,20 @@ def _save(directory: Directory, name: str, found: FileFacts) -> str:
     saved = f".{name}.local-{found.digest[:12]}"
     directory.link(name, saved)
     return saved
+
+
+def _protect_saved(
+    directory: Directory, name: str, record: _Record, mode: int
+) -> _Record:
+    """Make the saved copies as private as the file: they may have the same password."""
+    for saved in directory.names(f".{name}.local-"):
+        before = directory.mode_of_own_file(saved)
+        if before is None or not before & ~mode & 0o044:
+            continue
+        directory.set_mode(saved, before & (mode | 0o700))
+        if saved == record.original and record.original_mode is None:
+            record = replace(record, original_mode=before)
+    return record
 
 
 def _restore(directory: Directory, name: str, record: _Record) -> list[str]:
@@ -235,6 +274,9 @@ def _restore(directory: Directory, name: str, record: _Record) -> list[str]:
             f"local file saved as {directory.path / _save(directory, name, found)}"
         )
     if record.original and directory.inspect(record.original) is not None:
+        has_own_inode = directory.mode_of_own_file(record.original) is not None
+        if record.original_mode is not None and has_own_inode:
+            directory.set_mode(record.original, record.original_mode)
         directory.rename(record.original, name)
         directory.remove(record.original)  # Remains if both names are one file.
         return [*notes, "the earlier local file is back"]

@@ -73,6 +73,15 @@ class SecretStore:
                 found[file.name] = hmac.new(key.encode(), value, "sha256").hexdigest()
         return found
 
+    def replicated_files(self) -> list[Path]:
+        """Return the secret files with a value from the cluster, and no local edit."""
+        return [
+            self._directory / name
+            for name, each in self.installed.items()
+            if each.stamp and (value := self.staged_value(each.stamp)) is not None
+            if has_secret(self._directory, name, value)
+        ]
+
     def unused_stamps(self, wanted: Collection[SecretRevision]) -> set[str]:
         """Return the staged values that are neither wanted nor installed."""
         used = {each.stamp for each in (*wanted, *self.installed.values())}

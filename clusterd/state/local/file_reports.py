@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 
+from clusterd.model.file_access import Access
 from clusterd.model.names import NodeName
 
 
@@ -27,6 +28,18 @@ class FileReport:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class LocalFile:
+    """Who may read what is at a path on one node."""
+
+    access: Access | None = None
+    """None if there is no regular file."""
+    has_closed_directory: bool = False
+    """Not every account may search all directories that lead to it."""
+    private_original: str = ""
+    """The saved file that a managed file has replaced, unless it was public."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FileQuery:
     """A request for the managed files `stamps`, and the digests of `compared`.
 
@@ -37,6 +50,8 @@ class FileQuery:
     stamps: Mapping[str, str] = field(default_factory=dict)
     compared: tuple[str, ...] = ()
     seconds: float = 0.0
+    described: tuple[str, ...] = ()
+    """The paths for `NodeFiles.local` (`FILE_ACCESS_FORMAT`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,3 +65,4 @@ class NodeFiles:
     managed: Mapping[str, FileReport] = field(default_factory=dict)
     digests: Mapping[str, str] = field(default_factory=dict)
     error: str = ""
+    local: Mapping[str, LocalFile] = field(default_factory=dict)

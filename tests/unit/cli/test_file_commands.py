@@ -2,14 +2,14 @@
 
 import base64
 import json
-from dataclasses import replace
 
 import pytest
 
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Exit
+from clusterd.model.file_access import Access
 from clusterd.model.managed_file import FILE_BYTES_MAX
-from clusterd.state.local.file_reports import FileReport, FileState
+from clusterd.state.local.file_reports import FileReport, FileState, LocalFile
 from tests.fakes.console import console
 
 
@@ -18,6 +18,7 @@ def run(server, tmp_path):
     (tmp_path / "a.ini").write_text("one\n")
     (tmp_path / "a.ini").chmod(0o640)
     (tmp_path / "b.ini").write_text("two\n")
+    (tmp_path / "b.ini").chmod(0o644)
 
     def run(*commands):
         lines = (each.replace("@", f"{tmp_path}/") for each in commands)
@@ -108,13 +109,111 @@ def test_content_is_not_in_the_state_that_operators_and_reports_get(run, server)
     assert "files" not in LocalClient(server.path).request("state", {}, 30.0)
 
 
-def test_install_is_refused_until_the_upgrade_is_finalized(run, server):
-    server.backend.replicated = replace(server.backend.replicated, format=1)
+def local(text, **more):
+    mode, owner, group = text.replace(":", " ").split()
+    return LocalFile(access=Access(mode=int(mode, 8), owner=owner, group=group), **more)
 
-    (result,) = run("file install @a.ini /etc/app.ini")
 
-    assert "finalized" in result.stderr
+def access(server):
+    return str(server.backend.replicated.files[0].current.access)
+
+
+@pytest.mark.parametrize(
+    ("source", "options", "existing", "expected"),
+    [
+        (0o644, "", ["640 root:daemon"], "640 root:daemon"),
+        (0o600, "", ["640 root:daemon"], "640 root:daemon"),
+        (0o755, "", ["640 root:daemon"], "750 root:daemon"),
+        (0o600, "", ["644 root:daemon"], "640 root:daemon"),
+        (0o600, "", [], "600 root:root"),
+        (0o644, "", ["644 root:root", "640 root:daemon"], "640 root:daemon"),
+        (0o644, "--mode 660", ["640 root:daemon"], "660 root:daemon"),
+        (0o644, "--owner app:app", ["600 a:a", "600 b:b"], "600 app:app"),
+    ],
+)
+def test_first_version_keeps_the_access_of_the_file_that_it_replaces(
+    run, server, tmp_path, source, options, existing, expected
+):
+    (tmp_path / "a.ini").chmod(source)
+    server.backend.local_files |= zip(("n3", "n2"), map(local, existing), strict=False)
+
+    (result,) = run(f"file install @a.ini /etc/app.ini {options}")
+
+    assert access(server) == expected
+    assert f"mode {expected}" in result.stdout
+
+
+@pytest.mark.parametrize(
+    ("existing", "text"),
+    [
+        ([local("600 a:a"), local("600 b:b")], "different owners"),
+        ([local("600 1234:root")], "--owner"),
+        ([local("644 root:root", has_closed_directory=True)], "a directory protects"),
+    ],
+)
+def test_install_is_refused_if_no_default_access_is_right(run, server, existing, text):
+    server.backend.local_files |= zip(("n1", "n2"), existing, strict=False)
+
+    (result,) = run("file install @b.ini /etc/app.ini")
+
+    assert text in result.stderr
     assert server.backend.replicated.files == ()
+
+
+def test_private_source_does_not_become_public_as_a_later_version(run):
+    _, refused, chosen = run(
+        "file install @b.ini /etc/app.ini",
+        "file install @a.ini /etc/app.ini",
+        "file install @a.ini /etc/app.ini --mode 644",
+    )
+
+    assert "every account can read /etc/app.ini" in refused.stderr
+    assert chosen.code == 0
+
+
+@pytest.mark.parametrize(
+    ("command", "nodes", "expected"),
+    [
+        ("file install @c.ini /etc/app.ini", ["n2"], "600 app:app"),
+        ("file rollback /etc/app.ini", ["n2"], "600 app:app"),
+        ("file sync /etc/app.ini", ["n1", "n2", "n3"], "600 app:app"),
+        ("file sync /etc/app.ini", ["n2"], "644 root:root"),
+    ],
+)
+def test_file_that_was_protected_by_hand_stays_so(
+    run, server, tmp_path, command, nodes, expected
+):
+    (tmp_path / "c.ini").write_text("three")
+    run(*(f"file install @{each}.ini /etc/app.ini --mode 644" for each in "ab"))
+    files = server.backend.local_files
+    files |= dict.fromkeys(("n1", "n2", "n3"), local("644 root:root"))
+    files |= dict.fromkeys(nodes, local("600 app:app"))
+
+    run(command)
+
+    assert access(server) == expected
+
+
+def test_rollback_restores_the_content_but_not_a_wider_mode(run, server):
+    *_, result = run(
+        "file install @b.ini /etc/app.ini",
+        "file install @a.ini /etc/app.ini --mode 640 --owner root:daemon",
+        "file rollback /etc/app.ini",
+    )
+
+    (file,) = server.backend.replicated.files
+    assert (file.current.content, file.previous.content) == (b"two\n", b"one\n")
+    assert access(server) == "640 root:daemon"
+    assert "stays 640 root:daemon" in result.stderr
+
+
+def test_health_names_a_public_file_that_has_replaced_a_private_one(run, server):
+    run("file install @b.ini /etc/app.ini")
+    server.backend.local_files["n2"] = LocalFile(private_original="/etc/.app.ini.local")
+
+    (health,) = run("cluster health -o json")
+
+    assert "every account can read file /etc/app.ini" in health.stdout
 
 
 def test_agent_that_runs_is_installed_with_its_lint_errors_as_warnings(

@@ -69,6 +69,29 @@ def test_new_version_replaces_the_file_and_not_what_a_reader_has_open(node):
     assert (node.sync(), node.contents()) == ({}, [])
 
 
+def test_saved_copies_are_as_private_as_the_file(node):
+    node.put(b"local")
+    node.path.chmod(0o644)
+    node.install(b"one", mode=0o644)
+    node.put(b"edited")
+
+    node.install(b"two", mode=0o600)
+    assert [mode(each) for each in node.path.parent.iterdir()] == [0o600] * 3
+
+    node.sync()
+    assert (node.path.read_bytes(), mode(node.path)) == (b"local", 0o644)
+
+
+def test_description_names_a_private_file_that_was_replaced(node):
+    node.put(b"local")
+    node.path.chmod(0o640)
+    assert node.store().describe(str(node.path)).access.mode == 0o640
+
+    node.install(b"one", mode=0o644)
+
+    assert ".app.ini.local-" in node.store().describe(str(node.path)).private_original
+
+
 @pytest.mark.parametrize("local", [b"local", b"one"])
 def test_local_file_returns_with_its_mode_after_the_removal(node, local):
     node.put(local)

@@ -12,6 +12,7 @@ from clusterd.api.handlers import METHODS
 from clusterd.api.tls_client import TlsClient
 from clusterd.model.user import Role
 from tests.process.local_daemon import ROOT, machines
+from tests.process.remote_cluster import request
 
 pytestmark = pytest.mark.process
 
@@ -66,6 +67,16 @@ resources:
       phrase: |
         CANARYblock@
         CANARYline@ CANARYend@
+  pager:
+    agent: clusterd:Alert
+    params: {url: "http://127.0.0.1:9/T01/CANARYwebhook@", events: self-reset}
+    meta: {target-role: stopped}
+  cache:
+    agent: clusterd:Process
+    params:
+      command: >-
+        sh -c 'echo "$*"; exit 1' sh --requirepass CANARYoption@ -pCANARYshort@
+        -u monitor:CANARYlogin@ -H 'Authorization: Bearer CANARYbearer@'
   quiet:
     agent: test:Quiet
     params: {pin: CANARYquiet@}
@@ -87,7 +98,7 @@ def configuration(version):
 def has_failed_starts(node, count):
     return all(
         node.log.count(f"failed: start of {name} failed") >= count
-        for name in ("power", "talker")
+        for name in ("power", "talker", "cache")
     )
 
 
@@ -204,6 +215,23 @@ def test_state_files_are_private(node):
         for path in readable
         if path.parent.name != "tools" and b"BEGIN CERTIFICATE" not in path.read_bytes()
     ] == []
+
+
+def test_node_that_leaves_keeps_only_the_secrets_that_no_other_has():
+    with machines("n1", "n2") as (first, second):
+        first.bootstrap()
+        assert second.join(first.token()).returncode == 0
+        second.must("wait", "n2", "--for", "online")
+        request(first, "secret-set", {"name": "shared", "value": MARKER})
+        secrets = second.directory / "secrets"
+        second.wait("the secret", (secrets / "shared").exists)
+        (secrets / "own").touch(0o600)
+
+        left = second.must("cluster", "leave", "--yes")
+
+        assert [e.name for e in secrets.rglob("*") if e.is_file()] == ["own"]
+        assert "retire this host: own" in left.stderr
+        assert (first.directory / "secrets/shared").read_text() == MARKER
 
 
 def test_diagnostics_of_a_stored_version_quote_nothing(node, reader):

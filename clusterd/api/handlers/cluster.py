@@ -123,6 +123,7 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
     Refused if the cluster would lose quorum or a resource its last eligible node,
     unless `override` lists `quorum` or `last-home`. A node that was already removed
     only deletes its local data. So does, with `quorum`, one whose daemon is waiting.
+    `kept_secrets` are not deleted, because no other node may have them.
     """
     await _wait_for_election(context)
     live = context.backend.live()
@@ -153,6 +154,7 @@ async def leave(context: RequestContext, *, override: Texts = ()) -> LeaveDocume
         "node": live.node,
         "cluster": state.cluster,
         "alone": is_alone and not live.removal,
+        "kept_secrets": list(context.backend.secret_names()),
     }
 
 

@@ -194,7 +194,8 @@ def leave(session: Session, override: tuple[str, ...]) -> None:
 
     If a majority is permanently lost, `--override quorum` lets the node leave anyway,
     so that a new cluster can be created here. On a node that was already removed, the
-    command only deletes the local data.
+    command only deletes the local data. That includes the secrets, except those of
+    which no other copy may exist; they are named. Managed files stay.
 
     Examples:
       clusterctl standby node3             drain the node first
@@ -207,13 +208,20 @@ def leave(session: Session, override: tuple[str, ...]) -> None:
     args: dict[str, Json] = {"override": list(override)}
     response = session.change("cluster-leave", args, MEMBERSHIP_TIMEOUT)
     left = cast("LeaveDocument", response)
-    hints = [
-        "the other nodes were not notified; if any remain, run on one of them:"
-        f" clusterctl node remove {left['node']}",
-        "clone instances that ran here were not stopped; stop them yourself",
-    ]
+    hints = []
+    if left["alone"]:
+        hints += [
+            "the other nodes were not notified; if any remain, run on one of them:"
+            f" clusterctl node remove {left['node']}",
+            "clone instances that ran here were not stopped; stop them yourself",
+        ]
+    if kept := left.get("kept_secrets"):
+        hints.append(
+            "these secrets stay in /etc/clusterd/secrets, because no other node may"
+            f" have them; delete them before you retire this host: {', '.join(kept)}"
+        )
     text = f"{left['node']} left cluster {left['cluster']}"
-    session.print_result(LeaveDocument, left, text, *(hints if left["alone"] else ()))
+    session.print_result(LeaveDocument, left, text, *hints)
 
 
 def _read_token(text: str) -> str:

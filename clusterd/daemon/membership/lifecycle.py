@@ -44,6 +44,7 @@ from clusterd.daemon.systemd import notify
 from clusterd.host.helpers.shutdown import shut_down_helpers
 from clusterd.host.helpers.supervisor import end_unused_forks
 from clusterd.host.storage.errors import StorageError, is_disk_full
+from clusterd.host.storage.secret_files import LAST_LOADED
 from clusterd.host.storage.secret_store import STAGED
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
@@ -300,7 +301,8 @@ class Lifecycle:
         """Drain this node, remove it from the cluster and delete its local data.
 
         With `is_alone` the removal is not committed: there is no quorum, or this
-        node's log has diverged from a peer's.
+        node's log has diverged from a peer's. The secrets then stay, unless the node
+        was removed before, because no other copy may be left.
         """
         async with self.busy:
             if self.startup is not None:
@@ -309,6 +311,7 @@ class Lifecycle:
             assert self.membership is not None, "only called inside a cluster"
             engine = self.membership.engine
             reply: Reply = Accepted(index=engine.state().index)
+            has_successors = not is_alone or bool(engine.removal())
             if is_alone:
                 await release_alone(engine, author)
             else:
@@ -318,6 +321,10 @@ class Lifecycle:
                 finally:
                     engine.is_leaving = engine.local_member() is None
             if not isinstance(reply, Refused):
+                if has_successors:
+                    engine.secrets.stop()
+                    await engine.secrets.close()
+                    self._delete(engine.secrets.store.replicated_files())
                 await self._end_membership(engine)
             return reply
 
@@ -389,6 +396,7 @@ class Lifecycle:
         self._delete(_all_files(paths.transitions))
         self._delete([paths.address_overrides, paths.removal, paths.secret_index])
         self._delete([*_all_files(paths.secrets / STAGED), paths.alerts])
+        self._delete(_all_files(paths.secrets / LAST_LOADED))
         paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
         log_files = paths.log.parent.glob(paths.log.name + "*")
         self._delete([*_all_files(paths.keys), *log_files, paths.view])

@@ -25,11 +25,12 @@ from clusterd.api.errors import (
 from clusterd.api.handlers.cluster import audit
 from clusterd.api.handlers.config import reload_agent_metadata
 from clusterd.api.old_cluster import OldMemberDocument, probe_old_members
-from clusterd.api.peers import ask, store_secret
+from clusterd.api.peers import ask
 from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit
 from clusterd.api.registry import Emit, MethodGroup
-from clusterd.api.responses import ChangeAnswer
+from clusterd.api.responses import ChangeAnswer, DifferenceDocument
+from clusterd.api.restore_changes import restore_changes, with_current_access
 from clusterd.api.secret_changes import (
     await_secrets,
     install_query,
@@ -65,6 +66,7 @@ class _Restored(TypedDict):
     index: int
     changed: bool
     version: int
+    changes: list[DifferenceDocument]
     old_members: list[OldMemberDocument]
     tickets: list[str]
     users: list[dict[str, str]]
@@ -150,7 +152,8 @@ async def restore(
 
     Refused if the cluster is not empty, unless `replace` is set, and if it lacks a node
     of the backup, unless `override` lists `nodes`. `tickets` were granted in the backup
-    and are now in standby. `users` need new credentials.
+    and are now in standby. `users` need new credentials. `changes` are those of the
+    configuration, the managed files and the secrets; to undo them, `backup` first.
     """
     support = context.backend.backup_support()
     backup = await _decode(await support.upload.take(digest))
@@ -161,7 +164,7 @@ async def restore(
         if not is_repeated:
             _check_restorable(context, state, backup, secrets, replace_, override)
         command = Restore(
-            saved=backup.state,
+            saved=with_current_access(backup.state, state),
             fingerprint=backup.fingerprint,
             base=state.version,
             author=context.request.author,
@@ -171,15 +174,19 @@ async def restore(
         if after.restored is None:
             raise usage_error("this request ID was used for another request")
         old_members = await probe_old_members(context.backend, after.restored)
+        changes = await asyncio.to_thread(
+            restore_changes, state, after, secrets, backup.secrets
+        )
         index, commits = state.index, not (is_repeated or dry_run)
         if commits:
-            index = await _commit(context, command, backup.secrets, secrets)
+            index = await _commit(context, command, backup.secrets)
         elif not is_repeated:
             context.require_quorum()
     return {
         "index": index,
         "changed": commits,
         "version": after.version,
+        "changes": changes,
         "old_members": old_members,
         "tickets": sorted(_granted(backup.state) - _granted(after)),
         "users": [
@@ -249,7 +256,7 @@ def _check_restorable(
     override: Deferred[Texts],
 ) -> None:
     context.require_quorum()
-    if state.format < max(FORMAT_2, backup.state.format):
+    if state.format < max(FORMAT_3, backup.state.format):
         raise not_finalized()
     overwrites = any(secrets.get(k, v) != v for k, v in backup.secrets.items())
     if (overwrites or not is_empty(state)) and not may_replace():
@@ -279,22 +286,16 @@ def _absent_nodes(saved: Replicated, state: Replicated) -> list[str]:
 
 
 async def _commit(
-    context: RequestContext,
-    command: Restore,
-    secrets: Mapping[str, str],
-    before: Mapping[str, str],
+    context: RequestContext, command: Restore, secrets: Mapping[str, str]
 ) -> int:
     """Restore the backup with its secrets; return the index of the commit."""
-    if context.state().format < FORMAT_3:
-        index = await _commit_without_revisions(context, command, secrets, before)
-    else:
-        stamps = {
-            name: await _stage(context, name, e)
-            for name, e in secrets.items()
-            if not await repeated_stamp(context, name, e)
-        }
-        index = (await context.commit(replace(command, secrets=stamps))).index
-        await await_secrets(context, index, secret_holders(context))
+    stamps = {
+        name: await _stage(context, name, value)
+        for name, value in secrets.items()
+        if not await repeated_stamp(context, name, value)
+    }
+    index = (await context.commit(replace(command, secrets=stamps))).index
+    await await_secrets(context, index, secret_holders(context))
     if command.saved.format < FORMAT_2:
         with contextlib.suppress(RequestRefusedError):  # The next change does it too.
             await reload_agent_metadata(context)
@@ -309,44 +310,6 @@ async def _stage(context: RequestContext, name: str, value: str) -> str:
     if missed:
         raise _not_stored(name, ", ".join(sorted(missed)))
     return stamp
-
-
-async def _commit_without_revisions(
-    context: RequestContext,
-    command: Restore,
-    secrets: Mapping[str, str],
-    before: Mapping[str, str],
-) -> int:
-    """Distribute the secrets and commit; take the secrets back if that is refused."""
-    written: list[str] = []
-    try:
-        for name, value in secrets.items():
-            written.append(name)
-            await _set_secret(context, name, value)
-        return (await context.commit(command)).index
-    except RequestRefusedError as error:
-        if error.fault.is_unknown:
-            raise  # The command may still be applied, and then needs the secrets.
-        left = []
-        for name in written:
-            try:
-                await _set_secret(context, name, before.get(name))
-            except RequestRefusedError:
-                left.append(name)
-        if not left:
-            raise
-        text = f"{error.fault.text}. Secrets may now differ between nodes: "
-        fault = replace(error.fault, text=text + abbreviate(left))
-        raise RequestRefusedError(fault) from None
-
-
-async def _set_secret(context: RequestContext, name: str, value: str | None) -> None:
-    try:
-        missed = ", ".join(await store_secret(context.backend, name, value))
-    except OSError as error:
-        missed = f"this node ({error.strerror})"
-    if missed:
-        raise _not_stored(name, missed)
 
 
 def _not_stored(name: str, nodes: str) -> RequestRefusedError:

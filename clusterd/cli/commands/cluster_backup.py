@@ -3,6 +3,7 @@
 import base64
 import dataclasses
 import hashlib
+import shlex
 import sys
 import time
 from pathlib import Path
@@ -12,6 +13,7 @@ import click
 
 from clusterd.api.client import describe_os_error
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import DifferenceDocument
 from clusterd.cli.backup_file import (
     CONTENT_BYTES,
     MAGIC,
@@ -22,6 +24,7 @@ from clusterd.cli.backup_file import (
 )
 from clusterd.cli.changes import ChangeOptions, run_change, wait_after_change
 from clusterd.cli.click_types import Command
+from clusterd.cli.drafts import state_directory
 from clusterd.cli.durations import format_timestamp
 from clusterd.cli.errors import CommandLineError, api_error, file_errors
 from clusterd.cli.options import (
@@ -29,6 +32,7 @@ from clusterd.cli.options import (
     message_option,
     session_options,
 )
+from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session
 from clusterd.host.files import write_atomically
 from clusterd.model.attribute import AttributeKind
@@ -64,11 +68,15 @@ class BackupDocument(TypedDict):
 class RestoreDocument(BackupDocument):
     """A restored backup. `tickets` must be granted again; `users` need credentials.
 
-    `old_members` tells what responds at each address of the old cluster.
+    `old_members` tells what responds at each address of the old cluster. `changes` are
+    those of the configuration, the managed files and the secrets. `previous_backup` is
+    the file with the state that `--replace` has overwritten.
     """
 
     index: int
     changed: bool
+    changes: list[DifferenceDocument]
+    previous_backup: str | None
     old_members: list[dict[str, str | bool]]
     tickets: list[str]
     users: list[dict[str, str]]
@@ -98,8 +106,8 @@ def backup(
       clusterctl cluster backup prod.backup --verify
     """
     if verify:
-        found = _decode(file, _read_backup(file, passphrase_file))
-        document = _describe(file, found, [])
+        content, _ = _read_backup(file, passphrase_file)
+        document = _describe(file, _decode(file, content), [])
     else:
         document = _write_backup(session, file, passphrase_file)
     session.print_result(BackupDocument, document, _summary(document))
@@ -133,36 +141,51 @@ def restore(
 
     First create a cluster whose nodes have the old names. The restore is all or
     nothing. The cluster then stays in maintenance until `cluster confirm-restore`.
-    Granted tickets are restored in standby, and users need new credentials.
+    Granted tickets are restored in standby, and users need new credentials. With
+    --replace, the command shows what changes, and first saves the current state as a
+    backup with the same passphrase.
 
     Examples:
       clusterctl cluster restore prod.backup --dry-run
       clusterctl cluster restore prod.backup
       clusterctl cluster restore prod.backup --replace
     """
-    content = _read_backup(file, passphrase_file)
+    content, passphrase = _read_backup(file, passphrase_file)
     described = _describe(file, _decode(file, content), [])
-    if replace and not session.is_confirmed:
+    protect_stdout()
+
+    def request(*, is_dry_run: bool) -> RestoreDocument:
+        args: dict[str, Json] = {
+            "digest": _upload(session, content),
+            "replace": replace,
+            "override": [*override],
+            "dry_run": is_dry_run,
+            "request_id": options["request_id"],
+        }
+        response = session.change("restore", args, TRANSFER_TIMEOUT)
+        # COMPAT(0.6.0): It sends no `changes`.
+        return cast(
+            "RestoreDocument", {"changes": [], **cast("dict[str, Json]", response)}
+        )
+
+    previous = None
+    if replace and not options["dry_run"]:
+        changes = [each["rendered"] for each in request(is_dry_run=True)["changes"]]
         name = session.status()["cluster"]
+        question = f"This overwrites cluster {name}. Proceed?"
         session.confirm(
-            f"{_summary(described)}\nThis overwrites cluster {name}. Proceed?",
+            "\n".join((_summary(described), *changes, question)),
             f"cluster {name} would be overwritten; pass --yes to confirm",
         )
-    args: dict[str, Json] = {
-        "digest": _upload(session, content),
-        "replace": replace,
-        "override": [*override],
-        "dry_run": options["dry_run"],
-        "request_id": options["request_id"],
-    }
-    response = cast(
-        "RestoreDocument", session.change("restore", args, TRANSFER_TIMEOUT)
-    )
+        previous = str(_save_current_state(session, passphrase))
+    response = request(is_dry_run=options["dry_run"])
     document: RestoreDocument = {
         **described,
         "warnings": response["warnings"],
         "index": response["index"],
         "changed": response["changed"],
+        "changes": response["changes"],
+        "previous_backup": previous,
         "old_members": response["old_members"],
         "tickets": response["tickets"],
         "users": response["users"],
@@ -170,7 +193,7 @@ def restore(
     if session.is_data_output:
         session.print_document(RestoreDocument, document)
     else:
-        _print_restore(session, document)
+        _print_restore(session, document, shows_changes=replace)
     if options["dry_run"]:
         return Exit.DIFFERS
     waited = wait_after_change(session, response["index"], options, names=None)
@@ -225,6 +248,26 @@ def _write_backup(
     return document
 
 
+def _save_current_state(session: Session, passphrase: str) -> Path:
+    """Write a backup of what a restore is about to overwrite; return its file."""
+    content, warnings = _download(session)
+    _warn(session, warnings)
+    digest = hashlib.sha256(content).hexdigest()[:8]
+    name = f"before-restore-{time.strftime('%Y%m%d-%H%M%S')}-{digest}.backup"
+    file = state_directory() / name
+    try:
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        write_atomically(file, encrypt_backup(content, passphrase))
+    except OSError as error:
+        raise api_error(
+            "E-BACKUP",
+            f"cannot save the current state as {file}: {describe_os_error(error)};"
+            " nothing was restored",
+            "set XDG_STATE_HOME to a writable directory",
+        ) from None
+    return file
+
+
 def _require_replaceable(file: Path) -> None:
     """Refuse to overwrite anything but a backup, such as the passphrase file."""
     with file_errors(file):
@@ -257,12 +300,14 @@ def _passphrase(file: str | None, *, is_new: bool) -> str:
     return str(text)
 
 
-def _read_backup(file: Path, passphrase_file: str | None) -> bytes:
+def _read_backup(file: Path, passphrase_file: str | None) -> tuple[bytes, str]:
+    """Return the decrypted content and the passphrase."""
     with file_errors(file), file.open("rb") as opened:
         data = opened.read(CONTENT_BYTES)
     try:
         check_backup(data)
-        return decrypt_backup(data, _passphrase(passphrase_file, is_new=False))
+        passphrase = _passphrase(passphrase_file, is_new=False)
+        return decrypt_backup(data, passphrase), passphrase
     except BackupFileError as error:
         raise api_error("E-BACKUP", f"{file} {error}; nothing was changed") from None
 
@@ -339,8 +384,13 @@ def _summary(document: BackupDocument) -> str:
     )
 
 
-def _print_restore(session: Session, document: RestoreDocument) -> None:
+def _print_restore(
+    session: Session, document: RestoreDocument, *, shows_changes: bool
+) -> None:
     session.write(_summary(document))
+    if shows_changes:
+        for change in document["changes"]:
+            session.write(change["rendered"])
     for old in document["old_members"]:
         session.write(f"old {old['name']} at {old['address']}: {old['text']}")
     _warn(session, document["warnings"])
@@ -348,6 +398,11 @@ def _print_restore(session: Session, document: RestoreDocument) -> None:
         session.inform("All checks passed. Nothing was changed.")
         return
     session.write("restored; the cluster is in maintenance and starts no resource")
+    if previous := document["previous_backup"]:
+        session.inform(
+            "To undo this: clusterctl cluster restore"
+            f" {shlex.quote(previous)} --replace"
+        )
     steps = [
         "once the old cluster is permanently off: clusterctl cluster confirm-restore",
         *(

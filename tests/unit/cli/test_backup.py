@@ -13,9 +13,8 @@ from clusterd.cli.backup_file import BackupFileError, decrypt_backup, encrypt_ba
 from clusterd.state.backup import Backup, saved_part
 from clusterd.state.formats import FORMAT, readable
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Refusal, Refused
 from clusterd.wire.backup import BACKUPS
-from clusterd.wire.peer_calls import Failure, Secret
+from clusterd.wire.peer_calls import Failure
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.console import console
@@ -277,35 +276,45 @@ def test_no_secret_changes_if_a_node_misses_one(site):
     assert site.backend.secrets == {}
 
 
-def _use_format_2(site):
-    site.backend.replicated = replace(site.backend.replicated, format=2)
-    site.write(replace(site.backup, state=replace(site.backup.state, format=2)))
+def test_replace_shows_what_changes_and_can_be_undone(site):
+    (source := site.directory / "app.ini").write_text("old")
+    site.backend.secrets |= {"db": "old-db", "deleted": "needed", "same": "same"}
+    site.run(f"file install {source} /etc/app.ini --mode 644")
+    site.run(f"cluster backup {site.file} {site.options}")
+    source.write_text("new")
+    for name in ("app", "later"):
+        site.run(f"file install {source} /etc/{name}.ini --mode 600")
+    site.run("resource create added clusterd:Dummy --yes --no-wait")
+    site.backend.secrets["db"] = "new-db"
+    del site.backend.secrets["deleted"]
+
+    preview = site.refusal("--replace --dry-run")
+    done = site.restore("--replace --yes")
+    (restored,) = site.backend.state().files
+    assert (site.backend.secrets["db"], restored.current.mode) == ("old-db", 0o600)
+    undo = done.stderr.partition("To undo this: clusterctl ")[2].partition("\n")[0]
+    assert site.run(f"{undo} {site.options} --yes").code == 0
+
+    for each in (preview, done):
+        changes = [e.split()[:3] for e in each.stdout.splitlines() if e[0] in "+-~"]
+        assert changes[-5:] == [
+            ["-", "resource", "added"],
+            ["~", "file", "/etc/app.ini"],
+            ["-", "file", "/etc/later.ini"],
+            ["~", "secret", "db"],
+            ["+", "secret", "deleted"],
+        ]
+        assert "-db" not in each.stdout + each.stderr
+    assert site.backend.secrets == {"db": "new-db", "deleted": "needed", "same": "same"}
+    assert [e.current.content for e in site.backend.state().files] == [b"new", b"new"]
 
 
-def test_secrets_are_taken_back_in_format_2_if_a_node_misses_one(site):
-    _use_format_2(site)
-    store, missed = site.backend.respond, ("n2", Secret(name="ipmi", value="swordfish"))
+def test_replace_is_refused_if_the_current_state_cannot_be_saved(site):
+    site.backend.secrets["db"] = "newer"
+    (site.directory / "clusterd").write_text("not a directory")
 
-    async def respond(call, node, request):
-        result = await store(call, node, request)
-        return Failure("no answer") if (node, request) == missed else result
-
-    site.backend.secrets["db"], site.backend.respond = "newer", respond
-
-    assert "could not be stored on n2" in site.refusal("--replace --yes").stderr
-    assert site.backend.secrets == {"db": "newer", "ipmi": None}
-
-
-def test_secrets_are_taken_back_in_format_2_if_the_commit_is_refused(site):
-    _use_format_2(site)
-
-    async def propose(*_):
-        return Refused(why=Refusal.CONFLICT, text="changed meanwhile")
-
-    site.backend.propose = propose
-
-    assert site.refusal().code == Exit.CONFLICT
-    assert site.backend.secrets == {"db": None, "ipmi": None}
+    assert "nothing was restored" in site.restore("--replace --yes").stderr
+    assert site.backend.secrets["db"] == "newer"
 
 
 def test_incomplete_upload_is_not_restored(site):

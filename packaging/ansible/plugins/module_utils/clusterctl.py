@@ -14,6 +14,8 @@ ARGUMENTS = {
 """Arguments common to all modules."""
 SEARCH_PATH = ["/usr/local/bin", "/opt/clusterd/bin"]
 """Where pip installations have `clusterctl`; sudo's PATH may lack both."""
+_HARMLESS = r"[a-z\d_.:/-]+|[\w:]+:\w+"
+"""What a diagnostic may quote from its line: a name, a number, a path or an agent."""
 _WITHOUT_VALUE = {
     "warning[C153]": (r".*", "the value of a parameter may be wrong"),
     "warning[C181]": (
@@ -71,6 +73,11 @@ def diagnostic_line(diagnostic: dict) -> str:
     message = diagnostic["message"]
     if kind in _WITHOUT_VALUE:
         message = re.sub(*_WITHOUT_VALUE[kind], message, count=1, flags=re.DOTALL)
+    excerpt = diagnostic.get("excerpt") or ""
+    for quoted in re.findall("`([^`]+)`", message):
+        # A long value is quoted only in part.
+        if quoted[:20] in excerpt and not re.fullmatch(_HARMLESS, quoted):
+            message = message.replace(f"`{quoted}`", "`***`")
     return _with_hint(f"{kind}: line {line}: {message}", diagnostic["hint"])
 
 

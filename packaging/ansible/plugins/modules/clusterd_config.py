@@ -48,7 +48,7 @@ version:
   type: int
   returned: success
 changes:
-  description: One entry per change. Values that may be agent parameters are hidden.
+  description: One entry per change. Values that may hold passwords are hidden.
   type: list
   returned: success
 plan:
@@ -57,6 +57,7 @@ plan:
   returned: success
 """
 
+import re
 from pathlib import Path
 
 from ansible.module_utils.basic import AnsibleModule
@@ -69,22 +70,27 @@ from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
 )
 
 HIDDEN = "***"
-RESOURCES = ("resource", "group", "clone", "bundle")
-PUBLIC_FIELDS = ("agent", "members", "resource", "operations", "meta", "utilization")
+PUBLIC_SUBJECTS = ("constraint", "tag", "fencing level", "member", "load balancer API")
+RESOURCES = ("resource", "group", "clone")
+"""The subjects that are summarized by their agent or their members."""
+PUBLIC_FIELDS = re.compile(
+    r"agent|members|resource|operations|name|address|port|order of .*|stickiness"
+    r"|(meta|utilization|properties)\.(?!extra|tiebreaker).*"
+)
 
 
 def without_values(change: dict) -> dict:
-    """Hide the values of a change unless its field cannot hold agent parameters."""
-    field = change["field"]
-    if change["subject"] not in RESOURCES or field is None:
-        return change
-    if field.partition(".")[0] in PUBLIC_FIELDS:
-        return change
-    before, after = (None if change[k] is None else HIDDEN for k in ("before", "after"))
-    rendered = (
-        f"~ {change['subject']} {change['name']}  {field}"
-        f" {before or '(not set)'} → {after or '(not set)'}"
+    """Hide the values of a change, unless they are known to hold no password."""
+    subject, field = change["subject"], change["field"]
+    is_public = (
+        subject in RESOURCES if field is None else PUBLIC_FIELDS.fullmatch(field)
     )
+    if is_public or subject in PUBLIC_SUBJECTS:
+        return change
+    before, after = (change[k] and HIDDEN for k in ("before", "after"))
+    rendered = f"{change['rendered'][0]} {subject} {change['name']}".rstrip()
+    if field is not None:
+        rendered += f"  {field} {before or '(not set)'} → {after or '(not set)'}"
     return {**change, "before": before, "after": after, "rendered": rendered}
 
 

@@ -250,6 +250,7 @@ class SecretDocument(TypedDict):
     warnings: NotRequired[list[str]]
     has_remotes: NotRequired[bool]
     will_catch_up: NotRequired[bool]
+    replaced: NotRequired[bool]
 
 
 class ListedSecretDocument(TypedDict):

@@ -217,6 +217,15 @@ def test_state_files_are_private(node):
     ] == []
 
 
+def test_setting_a_secret_says_whether_it_replaces_another_value(node):
+    answers = [
+        request(node, "secret-set", {"name": "db", "value": each})
+        for each in ("one", "one", "two")
+    ]
+
+    assert [each.get("replaced", False) for each in answers] == [False, False, True]
+
+
 def test_node_that_leaves_keeps_only_the_secrets_that_no_other_has():
     with machines("n1", "n2") as (first, second):
         first.bootstrap()

@@ -39,6 +39,7 @@ from clusterd.api.secret_changes import (
     adopt_secrets,
     commit_secret,
     compare_secrets,
+    repeated_stamp,
 )
 from clusterd.api.secret_checks import check_secret
 from clusterd.model.membership import MemberState
@@ -227,8 +228,14 @@ async def set_secret(
     `will_catch_up` they get it by themselves; before the upgrade is finalized, they do
     not. A secret that a load balancer uses cannot be deleted, and HAProxy must be able
     to load it. Remote members (`has_remotes`) receive it later, if they need it.
+    `replaced`: the secret had another value.
     """
     warnings = await check_secret(context, name, value)
+    replaces = (
+        value is not None
+        and name in context.backend.secret_names()
+        and await repeated_stamp(context, name, value) is None
+    )
     has_revisions = context.state().format >= FORMAT_3
     if has_revisions:
         await _wait_for_election(context)
@@ -237,6 +244,8 @@ async def set_secret(
         await audit(context, f"secret {'delete' if value is None else 'set'} {name}")
         missed = await context.await_change(store_secret(context.backend, name, value))
     result: SecretDocument = {"name": name, "missed": [str(each) for each in missed]}
+    if replaces:
+        result["replaced"] = True
     if missed and has_revisions:
         result["will_catch_up"] = True
     if context.state().remotes:

@@ -110,6 +110,8 @@ def _set(session: Session, name: str, value: str | None) -> int:
     nodes = "full members" if has_remotes else "nodes"
     text = f"{name} {action} on all {nodes}{' except ' * bool(missed)}{missed}"
     hints = [f"warning: {each}" for each in response.get("warnings", ())]
+    if response.get("replaced"):
+        hints.append(f"This has replaced another value of {name}.")
     if has_remotes and value is not None:
         hints.insert(0, _REMOTES_HINT)
     if response.get("will_catch_up"):

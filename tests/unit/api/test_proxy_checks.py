@@ -301,6 +301,7 @@ def test_usable_and_unrelated_secrets_are_stored(
 
     for name, value in values:
         response = ask(running, "secret-set", name=name, value=value)
+        response.pop("replaced", None)
         assert response == {"name": name, "missed": []}
         assert running.backend.secrets[name] == value
 

@@ -47,6 +47,7 @@ def test_change_is_committed_for_a_lost_node(served, value):
 
     response = ask(served, "secret-set", name="db", value=value)
 
+    assert response.pop("replaced", False) is (value is not None)
     assert response == {"name": "db", "missed": ["n3"], "will_catch_up": True}
     assert bool(served.backend.state().secrets["db"].stamp) == bool(value)
 

@@ -38,6 +38,9 @@ NOT_QUICK = (
     # These use much CPU time, mostly for whole clusters or generated input.
     *("unit/node", "unit/sim", "unit/api/test_protocol.py", "unit/cli/test_dry_run.py"),
     *("unit/web", "unit/config/keepalived/test_placement.py"),
+    *("unit/cli/test_lasting_stops.py", "unit/cli/test_rollouts.py"),
+    *("unit/cli/test_backup.py", "unit/views/test_incident_alerts.py"),
+    "unit/coordinator/test_remote_scheduling.py",
     # These need more than `scripts/prepare test` installs.
     *("unit/installer", "unit/octavia_provider"),
 )

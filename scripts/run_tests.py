@@ -329,6 +329,12 @@ def _run(
     forwarded += [f"--inventory={file}", *(f"--tier={each}" for each in tiers)]
     if tiers == QUICK_TIERS:
         forwarded.append("--quick")
+    is_serial = stops_early or "--long" in arguments or not _has_pid_namespaces()
+    if not is_serial:  # The collection uses only one core.
+        for stage in before:
+            scheduler.start(stage)
+        for stage in idle:
+            scheduler.start(stage, IDLE_PRIORITY)
     collect = _pytest_stage(COLLECT, forwarded, scratch, files)
     scheduler.run_in_turn([collect])
     inventory = json.loads(file.read_text()) if file.exists() else {}
@@ -340,18 +346,16 @@ def _run(
             if name in inventory
         ]
 
-    parallel, light = planned(PARALLEL), planned(LIGHT)
-    idle += planned(UNTIMED)
-    if stops_early or "--long" in arguments or not _has_pid_namespaces():
+    parallel, untimed, light = planned(PARALLEL), planned(UNTIMED), planned(LIGHT)
+    idle += untimed
+    if is_serial:
         others = [*planned("smoke", "process", "databases", "lab", HOWTO), *commands]
         scheduler.run_in_turn([*before, *parallel, *idle, *light, *others])
     else:
         # The longest first, so that the short ones even out the lanes.
         longest = planned("lab", "process", "databases", HOWTO)
         others = [*longest, *commands, *planned("smoke")]
-        for stage in before:
-            scheduler.start(stage)
-        for stage in idle:
+        for stage in untimed:
             scheduler.start(stage, IDLE_PRIORITY)
         scheduler.run_in_turn(parallel)
         scheduler.wait_for(before)
@@ -468,8 +472,9 @@ def _pytest_options(stage: str, arguments: Sequence[str]) -> list[str]:
 def _write_durations(stages: Sequence[Stage]) -> None:
     """Write a row for each stage, then for each of its files, then for each test."""
     rows = ["stage\tstart\tseconds\tcpu_seconds\toutcome\ttest\tfile"]
+    first = min((each.began for each in stages if each.status is not None), default=0)
     for each in stages:
-        start = "" if each.status is None else f"{each.began - stages[0].began:.0f}"
+        start = "" if each.status is None else f"{each.began - first:.0f}"
         outcome = {None: "not run", 0: "passed"}.get(each.status, "failed")
         cpu = "" if each.cpu_seconds is None else f"{each.cpu_seconds:.1f}"
         rows.append(f"{each.name}\t{start}\t{each.seconds:.0f}\t{cpu}\t{outcome}\t\t")

@@ -231,7 +231,7 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     for name in ("fifo", "light", "before"):
         os.mkfifo(project / name)
     stages = ["--stage=good=touch good", "--stage=bad=sh -c 'exit 3'"]
-    stages.append("--idle=check=sh -c 'chrt --pid $$ >policy; exit 4'")
+    stages.append("--idle=check=sh -c 'chrt --pid $$ >policy; exit 1'")
     stages.append("--before=build=sh -c 'cat before; sleep 2; touch built'")
 
     status, summary = run(project, "--all", "-n", "0", *stages)

@@ -112,7 +112,7 @@ class Recovery:
         self._outages.clear()
         self._certain.clear()
         if self._board is not None and self._board.told == _UNFIT:
-            self._board.withdraw()
+            self._publish("")
 
     def unfit_peers(self) -> list[str]:
         """Return the other nodes whose servers report a fault. Raises Failed."""

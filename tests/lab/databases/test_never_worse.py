@@ -3,12 +3,14 @@
 Each fault runs twice on the package, on the server with the clients or on all servers.
 """
 
+import contextlib
 import shlex
 import time
 from dataclasses import replace
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.lab.databases.kinds import ALL
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.shipped import DATABASES
@@ -121,11 +123,19 @@ def run_fault(site, fault, *, is_on_all, is_managed):
         start = f"systemd-run --collect --unit fault sh -c {script.replace('$', '$$')}"
         site.hosts.on_all(start, names)
         time.sleep(STATEMENT_SECONDS if fault == "long-statement" else SECONDS)
-        return site.seconds_served(began), servers_down(site)
+        served = site.seconds_served(began)
     finally:
+        # A process that waits for a frozen file system ends only after the thaw.
         site.hosts.on_all(f"systemctl stop --no-block fault || true; {_END}", names)
         site.hosts.on_all(f"systemctl stop fault || true; {_END}", names)
+    with contextlib.suppress(AssertionError):
+        wait_until(
+            "all servers", lambda: not servers_down(site), timeout=SECONDS, interval=2.0
+        )
+    down = servers_down(site)
+    if not is_managed:
         shell(primary, "clusterctl resource manage db --yes; clusterctl cleanup db")
+    return served, down
 
 
 @pytest.mark.parametrize("is_on_all", [False, True], ids=["one", "all"])

@@ -10,7 +10,7 @@ usage: scripts/test [--lab | --all] [--gate | --long [--restart]]
   --gate     leave out tests marked variation; implies --all unless --lab is given
   --long     include tests marked long; implies --all unless --lab is given
   --restart  discard the results that --long has recorded for these sources
-  --stage    also run COMMAND in a lane, as the merge gate does with the storm
+  --stage    also run COMMAND in a lane, as the merge gate does with the demo
   --before   also run COMMAND beside the fast tier; the lanes start after it has ended
   --idle     also run COMMAND beside all stages, at idle priority
 

@@ -23,6 +23,8 @@ from tests.cibs import read_cib, to_configuration
 from tests.corpus.cases import case_time, unpacked
 from tests.unit.policy.configuration_cib import configuration_to_cib
 
+pytestmark = pytest.mark.variation
+
 Said = tuple[object, list[str], list[str]]
 
 

@@ -10,6 +10,8 @@ from clusterd.policy.explain.score_parts import parts_of
 from tests.cibs import read_cib
 from tests.corpus.cases import unpacked
 
+pytestmark = pytest.mark.variation
+
 LONG_AFTER = 2_000_000_000.0
 
 

@@ -21,6 +21,7 @@ from tests.lab.third_party_cluster import (
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(os.getuid() != 0, reason="containers need their own users"),
 ]
 TIMEOUT = 60.0

@@ -8,7 +8,7 @@ from scripts.lab.cluster import Cluster
 from scripts.lab.topology import lab
 from scripts.lab.waiting import wait_until
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 INSTANCE = """\
 vrrp_instance {name} {{

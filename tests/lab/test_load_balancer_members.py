@@ -15,7 +15,7 @@ from scripts.lab.topology import VIP, lab
 from scripts.lab.waiting import wait_for_text
 from tests.agents.certificates import certificate
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 PROGRAM = [sys.executable, "-IS", "/srv/named_backend.py"]
 TIMEOUT = 60.0
@@ -104,7 +104,6 @@ def cluster(shared):
     return shared
 
 
-@pytest.mark.variation
 def test_instances_leave_and_join_the_pool(cluster):
     assert count(cluster, ROUND_ROBIN) == {"n1": 2, "n2": 2, "n3": 2}
 
@@ -115,7 +114,6 @@ def test_instances_leave_and_join_the_pool(cluster):
     assert set(count(cluster, ROUND_ROBIN)) == {"n1", "n2", "n3"}
 
 
-@pytest.mark.variation
 def test_node_that_cannot_load_a_version_keeps_the_old_one_and_says_so(cluster):
     node, old = holder(cluster), cluster.status()["config"]["version"]
     log = cluster.lab.directory / "blocker.log"

@@ -87,7 +87,6 @@ def test_lease_expiry_kills_unmarked_processes_and_units(host: SystemdHost) -> N
     assert not {*before} & {*after}
 
 
-@pytest.mark.in_gate
 def test_reload_replaces_only_the_daemon_and_systemd_supervises_the_new_one(
     host: SystemdHost,
 ) -> None:

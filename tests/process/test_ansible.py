@@ -216,6 +216,7 @@ def test_playbook_is_idempotent_and_supports_check_mode(
     assert 'no node "n7". Did you mean n1?' in str(results["mistake"]["msg"])
 
 
+@pytest.mark.variation
 def test_playbook_leaves_stopped_resources_stopped(
     node: LocalDaemon, tmp_path: Path
 ) -> None:

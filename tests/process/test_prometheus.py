@@ -143,6 +143,7 @@ def prometheus(server: Prometheus) -> Prometheus:
     return server
 
 
+@pytest.mark.variation
 @pytest.mark.untimed
 def test_rules_pass_their_unit_tests():
     cases = Path(__file__).with_name("alert_rules.test.yaml")

@@ -1,5 +1,6 @@
 """Property tests for loading, writing and comparing configurations."""
 
+import pytest
 import yaml
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -42,6 +43,7 @@ def test_canonical_yaml_is_stable(configuration: Configuration) -> None:
     assert write(again) == text
 
 
+@pytest.mark.variation
 @SLOW
 @given(configurations())
 def test_canonical_yaml_matches_json_schema(configuration: Configuration) -> None:
@@ -55,6 +57,7 @@ def test_canonical_yaml_matches_json_schema(configuration: Configuration) -> Non
 VALIDATOR = Draft202012Validator(json_schema())
 
 
+@pytest.mark.variation
 @SLOW
 @given(configurations(), configurations())
 def test_diff_is_empty_only_for_equal_configurations(
@@ -64,6 +67,7 @@ def test_diff_is_empty_only_for_equal_configurations(
     assert (diff(left, right) == ()) == (left == right)
 
 
+@pytest.mark.variation
 @SLOW
 @given(balancer_texts(), balancer_texts())
 def test_load_balancers_round_trip_and_differ_only_if_unequal(

@@ -79,6 +79,7 @@ def _enclosing(lines, number):
     return {number, *heads}
 
 
+@pytest.mark.variation
 def test_each_statement_changes_the_result_or_is_named_in_the_report():
     whole = imported(FULL)
     named = _named_lines(whole)

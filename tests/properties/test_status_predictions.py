@@ -113,6 +113,7 @@ def mismatches(seed):
                 yield f"{name} does not fail over from {node}, unreported"
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize("seed", [*range(6), *FOUND_BUGS])
 def test_no_failover_is_reported_exactly_if_the_resource_stays_down(seed):
     assert [*mismatches(seed)] == []

@@ -42,10 +42,10 @@ def _first_violation(name: str, invariants: set[str]) -> RunResult | None:
 
 
 @pytest.mark.variation_except(
-    "commits-alone-invariants1",
-    "guard-leaves-addresses-invariants3",
-    "trusts-sigkill-invariants18",
-    "forgets-record-invariants40",
+    "commits-alone-committed-stays",
+    "guard-leaves-addresses-at-most-one",
+    "trusts-sigkill-at-most-one",
+    "forgets-record-keeps-commits",
 )
 @pytest.mark.parametrize(
     ("mutant", "invariants"),
@@ -119,6 +119,7 @@ def _first_violation(name: str, invariants: set[str]) -> RunResult | None:
             )
         ),
     ],
+    ids=lambda each: each if isinstance(each, str) else min(each),
 )
 def test_mutant_violates_the_expected_invariant(
     mutant: str, invariants: set[str]

@@ -46,6 +46,7 @@ def test_cluster_keeps_all_invariants_and_converges(seed: int) -> None:
     assert result.acknowledged > 10
 
 
+@pytest.mark.variation
 @pytest.mark.sim
 @pytest.mark.parametrize(
     "focus",
@@ -102,6 +103,7 @@ def test_synchronous_database_keeps_all_invariants(focus: Focus) -> None:
     assert result.faults > 1
 
 
+@pytest.mark.variation_except("forgets-record")
 @pytest.mark.sim
 @pytest.mark.parametrize(
     "case",

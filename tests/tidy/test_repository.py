@@ -109,7 +109,9 @@ def test_relative_links_resolve(page: Path) -> None:
 
 def test_scenarios_that_the_readme_lists_for_the_gate_exist() -> None:
     section = (ROOT / "tests/README.md").read_text().split("## The merge gate")[1]
-    paths = re.findall(r"`((?:lab|process)/[^`]+)`", section.partition("\n## ")[0])
+    paths = re.findall(
+        r"`((?:agents|lab|process)/[^`]+)`", section.partition("\n## ")[0]
+    )
 
     assert paths
     assert [each for each in paths if not (ROOT / "tests" / each).exists()] == []

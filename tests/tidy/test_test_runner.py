@@ -204,6 +204,7 @@ def project(tmp_path: Path) -> Path:
     return tmp_path
 
 
+@pytest.mark.variation
 def test_long_run_resumes_until_the_sources_change(project: Path) -> None:
     (project / "test_x.py").write_text(INTERRUPTED)
     (project / "interrupt").touch()
@@ -340,6 +341,7 @@ def test_only_the_gate_leaves_out_variations(project: Path) -> None:
     assert "parallel: 10 passed" in run(project, "--all", "-n", "0")[1]
 
 
+@pytest.mark.variation
 def test_default_run_imports_only_the_quick_set(project: Path) -> None:
     (project / "tests/unit/node").mkdir(parents=True)
     (project / "tests/unit/test_x.py").write_text("def test_a(): pass")
@@ -388,6 +390,7 @@ def test_no_skips_fails_every_skip_that_is_not_allowed(project: Path) -> None:
         assert f"FAILED {test}\n" in summary
 
 
+@pytest.mark.variation
 def test_stages_have_their_own_temporary_files_which_only_a_failure_keeps(
     project, temporary_files
 ):

@@ -190,6 +190,7 @@ def test_failure_halts_the_rollout_beyond_retries_and_expiry(text, value):
     assert "config rollback" in halt["next"]
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     ("value", "then", "stops"),
     [("bad", "new", 2), ("sick", "new", 2), ("invalid", "old", 0), ("sick", "old", 0)],
@@ -206,6 +207,7 @@ def test_correction_or_rollback_ends_a_halt(value, then, stops):
     assert cluster.rollouts() == {}
 
 
+@pytest.mark.variation
 def test_second_bad_value_does_not_reach_another_instance():
     cluster = Cluster(CLONE)
     cluster.apply("bad")
@@ -232,6 +234,7 @@ def test_rollback_restores_the_failed_instance_before_an_updated_one():
     ]
 
 
+@pytest.mark.variation
 def test_successful_retry_continues_the_rollout():
     cluster = Cluster(CLONE)
     cluster.faults[N1, "web", "start"] = 1
@@ -249,6 +252,7 @@ SLOW = CLONE.replace(
 )
 
 
+@pytest.mark.variation
 def test_crash_after_the_gate_halts_until_a_cleanup():
     cluster = Cluster(SLOW)
     cluster.world.run(5.0)
@@ -284,6 +288,7 @@ def test_new_coordinator_continues_or_keeps_the_halt(value):
     assert cluster.fewest["web"] == 2
 
 
+@pytest.mark.variation
 def test_instance_on_a_returning_node_is_still_outdated():
     cluster = Cluster(CLONE)
     cluster.apply("bad")
@@ -312,6 +317,7 @@ def promotable(options=""):
     return cluster
 
 
+@pytest.mark.variation
 def test_promoted_instance_is_last_and_demoted_with_its_old_parameters():
     cluster = promotable(", notify: true")
 
@@ -328,6 +334,7 @@ def test_promoted_instance_is_last_and_demoted_with_its_old_parameters():
     assert "notify n2 new" not in calls[: calls.index("stop n2 old")]
 
 
+@pytest.mark.variation
 def test_waiting_instance_is_promoted_with_its_old_parameters():
     cluster = promotable()
     cluster.apply("bad")
@@ -339,6 +346,7 @@ def test_waiting_instance_is_promoted_with_its_old_parameters():
     assert cluster.log("stop") == []
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("w", ["old", "new"])
 def test_interleaved_dependent_restarts_once_on_each_node(w):
     cluster = Cluster(DEPENDENT)
@@ -367,6 +375,7 @@ def test_new_dependent_that_takes_over_the_address_does_not_block_the_rollout(op
     assert changes[: changes.index(("start", "next"))].count(("stop", "web")) == 3
 
 
+@pytest.mark.variation
 def test_failed_dependent_halts_the_rollout_until_it_is_corrected():
     cluster = Cluster(DEPENDENT)
 
@@ -379,6 +388,7 @@ def test_failed_dependent_halts_the_rollout_until_it_is_corrected():
     assert cluster.fewest == {"web": 2, "app": 2}
 
 
+@pytest.mark.variation
 def test_dependent_that_is_not_interleaved_runs_again_in_the_end():
     cluster = Cluster(DEPENDENT.replace("app}}", "app, interleave: false}}"))
 
@@ -388,6 +398,7 @@ def test_dependent_that_is_not_interleaved_runs_again_in_the_end():
     assert cluster.fewest["web"] == 2
 
 
+@pytest.mark.variation
 def test_halted_clone_does_not_hold_up_an_unrelated_one():
     cluster = Cluster(DEPENDENT.partition("constraints")[0])
 
@@ -396,6 +407,7 @@ def test_halted_clone_does_not_hold_up_an_unrelated_one():
     assert (cluster.values(), cluster.values("app")) == (["old"] * 2, ["new"] * 3)
 
 
+@pytest.mark.variation
 def test_new_plan_during_a_step_does_not_restart_the_stopped_dependents():
     cluster = Cluster(GROUP)
     computer = cluster.world.computers[N1]
@@ -412,6 +424,7 @@ def test_new_plan_during_a_step_does_not_restart_the_stopped_dependents():
     assert len(cluster.log("start", name="top")) == 3
 
 
+@pytest.mark.variation
 def test_waiting_instance_that_fails_is_recovered_with_the_new_parameters():
     cluster = Cluster(SLOW)
     cluster.world.run(11.0)
@@ -423,6 +436,7 @@ def test_waiting_instance_that_fails_is_recovered_with_the_new_parameters():
     assert cluster.rollouts() == {}
 
 
+@pytest.mark.variation
 def test_earlier_failures_do_not_halt_a_rollout():
     cluster = Cluster(GROUP + "defaults: {failure-timeout: 0}\n")
     del cluster.running[N1, "top"]
@@ -434,6 +448,7 @@ def test_earlier_failures_do_not_halt_a_rollout():
     assert cluster.values() == ["new"] * 3
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     ("broken", "expected"), [([N1], ["new", "new"]), ([N1, N2], ["old"])]
 )
@@ -523,6 +538,7 @@ def test_requested_reload_does_not_restart_waiting_instances():
     assert cluster.values() == ["old", "old"]
 
 
+@pytest.mark.variation
 def test_incremental_plans_equal_full_plans_throughout():
     cluster = Cluster(DEPENDENT.partition("constraints")[0])
     states = {}

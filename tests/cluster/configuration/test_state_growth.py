@@ -34,6 +34,7 @@ def names(world):
     }
 
 
+@pytest.mark.variation
 def test_records_of_a_deleted_resource_go_once_it_has_stopped():
     world = running(SITE % {"number": 0})
     world.computers[N3].active.clear()
@@ -137,6 +138,7 @@ def test_files_stay_when_the_log_of_a_recreated_resource_is_replayed():
     assert found == []
 
 
+@pytest.mark.variation
 def test_rebooted_node_does_not_keep_monitoring_what_has_moved():
     world = running(SITE % {"number": 0})
     (node,) = (name for name, e in world.computers.items() if "app0" in e.active)

@@ -74,6 +74,7 @@ def test_constraint_on_a_tag_of_the_cloned_resource_applies_to_all_instances():
     assert world.computers[N1].active == set()
 
 
+@pytest.mark.variation
 def test_named_instances_wait_for_an_anonymous_one_on_a_lost_node():
     world = running(clone("max: 3"))
     world.cut.add(N3)

@@ -105,6 +105,7 @@ def test_crashed_former_primary_is_repaired_before_its_agent_must_stop_it(device
     assert REJECTED not in kinds(world)
 
 
+@pytest.mark.variation
 def test_former_primary_that_starts_by_itself_is_not_repaired():
     world = failed_over(REPAIRING)
 
@@ -114,6 +115,7 @@ def test_former_primary_that_starts_by_itself_is_not_repaired():
     assert (calls(world, "rejoin"), primaries(world)) == ([], [N3])
 
 
+@pytest.mark.variation
 def test_former_primary_whose_start_fails_is_repaired():
     world = failed_over(REPAIRING)
     world.computers[N1].failing.add("start")
@@ -150,6 +152,7 @@ def test_repair_waits_for_a_healthy_successor():
     assert (len(repairs(world)), primaries(world)) == (1, [N2])
 
 
+@pytest.mark.variation
 def test_failed_repair_is_reported_and_repeated_with_growing_pauses():
     world = crashed()
     answer(world, N1, "rejoin", 2, "the disk is full\n")
@@ -173,6 +176,7 @@ def test_failed_repair_is_reported_and_repeated_with_growing_pauses():
     assert problems(world) == {}
 
 
+@pytest.mark.variation
 def test_long_repair_delays_nothing_and_survives_a_cleanup_and_a_daemon_restart():
     world = repairing()
     (run,) = repairs(world)
@@ -200,6 +204,7 @@ def test_status_text_does_not_say_stable_during_a_repair():
     assert "stable" not in plain_text(lines)
 
 
+@pytest.mark.variation
 def test_failover_cancels_a_repair_and_does_not_wait_for_it():
     world = repairing()
     (first,) = repairs(world)
@@ -212,6 +217,7 @@ def test_failover_cancels_a_repair_and_does_not_wait_for_it():
     assert repairs(world)[-1].environment[META + "primary"] == N3
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("kind", [HoldKind.BAN, HoldKind.STANDBY])
 def test_operator_cancels_a_repair_and_the_instance_stays_stopped(kind):
     world = repairing()

@@ -220,6 +220,7 @@ def test_service_stays_beside_a_failed_instance():
     assert changes(cluster, node) == [("stop", PROXY), ("start", PROXY)]
 
 
+@pytest.mark.variation
 def test_planned_restart_after_an_earlier_failure_moves_nothing():
     cluster = MonitoredCluster(hand_written())
     for node in (cluster.other_than(), *cluster.where("web")):

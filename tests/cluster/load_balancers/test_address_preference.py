@@ -40,6 +40,7 @@ def starts(cluster):
     return [e.node for e in history if (e.kind, e.resource) == ("started", "web")]
 
 
+@pytest.mark.variation
 def test_address_moves_to_the_serving_proxy_and_returns_only_after_a_recovery():
     cluster = cluster_of()
 

@@ -46,6 +46,7 @@ def test_pool_whose_members_all_fail_is_an_error_until_one_recovers():
     assert cluster.problems() == []
 
 
+@pytest.mark.variation
 def test_pool_that_an_operator_drained_is_not_an_outage():
     cluster, _ = cluster_of(1)
 
@@ -55,6 +56,7 @@ def test_pool_that_an_operator_drained_is_not_an_outage():
     assert cluster.status()["health"] == "DEGRADED"
 
 
+@pytest.mark.variation
 def test_large_pool_is_polled_less_often_and_names_only_some_members():
     cluster, down = cluster_of(400)
     assert sum(syncs_during(cluster, 10.0).values()) == 1
@@ -110,6 +112,7 @@ def test_pool_whose_check_selects_a_role_is_healthy_while_one_member_passes(algo
     assert [problem for problem, _ in cluster.problems()] == [UNSERVED]
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("check", ["", "\ncheck: false"])
 def test_holder_that_resolves_no_member_is_an_outage(check):
     cluster = Cluster(
@@ -128,6 +131,7 @@ def test_holder_that_resolves_no_member_is_an_outage(check):
         assert (UNSERVED in dict(cluster.problems())) == (health == "FAILED")
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(("nodes", "severity"), [(["n3"], "warning"), (NODES, "error")])
 def test_name_that_is_left_out_is_an_error_only_if_no_node_resolves_it(nodes, severity):
     cluster = Cluster(text("members: [a.example:80, b.example:80]", resources=""))
@@ -143,6 +147,7 @@ def test_name_that_is_left_out_is_an_error_only_if_no_node_resolves_it(nodes, se
     ]
 
 
+@pytest.mark.variation
 def test_name_that_no_longer_resolves_is_a_warning():
     cluster = Cluster(text("members: [a.example:80]", resources=""))
 

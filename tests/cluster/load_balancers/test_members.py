@@ -140,6 +140,7 @@ def test_failed_instance_is_cut_and_restarted_without_draining():
     assert cluster.modes() == ALL_READY
 
 
+@pytest.mark.variation
 def test_last_slow_clone_instance_that_the_cluster_keeps_stays_ready():
     cluster = Cluster()
     cluster.standby(N1)

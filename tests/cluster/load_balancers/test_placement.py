@@ -1,5 +1,7 @@
 """The resources that a load balancer expands to, on the in-memory cluster."""
 
+import pytest
+
 from clusterd.config.loader import load
 from tests.cluster.configured import calls
 from tests.cluster.harness import N1, three
@@ -103,6 +105,7 @@ def test_single_address_can_become_a_list_and_back():
     assert len(nodes(world, "web")) == 1
 
 
+@pytest.mark.variation
 def test_shared_address_survives_adding_and_stopping_a_load_balancer():
     first = balancer("a", "vip")
     world = apply(three(), first, rest=SHARED)

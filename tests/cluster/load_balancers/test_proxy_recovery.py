@@ -1,5 +1,7 @@
 """A crashed proxy restarts under a pinned address; every other restart stops it."""
 
+import pytest
+
 from clusterd.executor.inputs import AgentExited
 from clusterd.state.command import Restart
 from tests.cluster.harness import WALL
@@ -55,6 +57,7 @@ def test_crash_of_another_proxy_leaves_the_address_alone():
     assert changes(cluster, holder) == []
 
 
+@pytest.mark.variation
 def test_address_leaves_a_node_whose_proxy_does_not_start_again():
     cluster = MonitoredCluster(PINNED)
     (holder,) = cluster.where("web")

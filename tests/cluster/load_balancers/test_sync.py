@@ -41,6 +41,7 @@ def test_only_the_address_holder_polls_a_single_pool_without_log_entries():
     assert cluster.state.index == index
 
 
+@pytest.mark.variation
 def test_polling_slows_down_for_a_long_drain_and_ends_with_it():
     cluster = Cluster(UNCHECKED)
     cluster.proxy(N1).connections["http/n2:80"] = 1
@@ -79,6 +80,7 @@ def test_changed_secret_causes_a_sync_on_that_node():
     assert cluster.proxy(N2).calls == ["sync"]
 
 
+@pytest.mark.variation
 def test_proxy_starts_with_the_current_spec_after_a_reboot():
     cluster = Cluster()
     cluster.power_cut(N3)
@@ -100,6 +102,7 @@ def test_proxy_starts_with_the_current_spec_after_a_reboot():
     assert are_proxies_synced(cluster.state)
 
 
+@pytest.mark.variation
 def test_address_starts_only_after_the_first_sync_of_a_readmitted_proxy():
     cluster = Cluster()
     cluster.world.cut.add(N3)
@@ -225,6 +228,7 @@ def test_all_proxies_keep_the_first_cookie_key_after_the_ca_has_changed():
     assert keys == {"from the first CA"}
 
 
+@pytest.mark.variation
 def test_every_proxy_with_a_dns_name_is_synced_regularly():
     cluster = Cluster(text("members: [app.example:80]\ncheck: false", resources=""))
 

@@ -116,6 +116,7 @@ def test_writer_survives(disturb):
     assert cluster.events("writer")[-1][1] == "10.0.0.2:80 was drained"
 
 
+@pytest.mark.variation
 def test_removed_writer_is_replaced():
     cluster = Cluster(text(FIXED))
 
@@ -171,6 +172,7 @@ def test_switchover_cuts_connections_at_the_limit_and_before_the_stop(option):
     assert (writer(cluster), cluster.where("app")) == ("n2:80", [N2, N3])
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(
     "fail",
     [
@@ -205,6 +207,7 @@ def test_load_balancer_is_not_shown_as_down_while_clients_wait_for_a_successor()
     assert document["state"] == "serving"
 
 
+@pytest.mark.variation
 def test_cancelled_switchover_keeps_the_writer_and_its_connections():
     cluster = busy_cluster()
     drain(cluster)
@@ -260,6 +263,7 @@ def test_survivor_of_a_pair_ends_a_switchover_without_quorum():
     assert (known.writers, known.switchovers) == ({"http": "10.0.0.3:80"}, {})
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("ends_in_log", [False, True])
 def test_daemon_that_restarts_without_quorum_ends_a_switchover(ends_in_log):
     cluster = busy_cluster()
@@ -288,6 +292,7 @@ def test_daemon_that_restarts_without_quorum_ends_a_switchover(ends_in_log):
     assert (writer(cluster), paused(cluster)) == ("n2:80", [])
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("has_begun", [False, True])
 def test_daemon_that_restarts_without_quorum_does_not_undo_a_switchover(has_begun):
     cluster = busy_cluster()

@@ -69,6 +69,7 @@ def test_status_is_last_known_until_the_first_leader_is_heard():
     assert any("heard since n3 started" in e["text"] for e in status["problems"])
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("fault", ["power cut", "partition"])
 def test_remote_status_is_not_ok_before_a_current_view_arrives(fault):
     world = Site()

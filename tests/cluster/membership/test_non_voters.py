@@ -78,6 +78,7 @@ def test_non_voters_do_not_make_a_quorum() -> None:
     assert not world.machine(N4).facts(world.now).lease_valid
 
 
+@pytest.mark.variation
 def test_resource_fails_over_from_a_non_voter() -> None:
     world = _three_and_two()
     world.configure(N1, one_vip())

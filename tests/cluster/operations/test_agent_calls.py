@@ -34,6 +34,7 @@ def test_calls_match_pacemaker(scenario):
     assert not found, found
 
 
+@pytest.mark.variation
 @scenarios(
     "switchover.promote.failure.undisturbed",
     "primary_error.stop.success.standby",
@@ -68,6 +69,7 @@ def test_calls_match_with_one_hand_over_at_any_step(scenario):
         assert not found, f"step {step}: {found}"
 
 
+@pytest.mark.variation
 def test_comparison_rejects_any_missing_or_overtaken_call():
     calls = play(SWITCHOVER, InMemory())
     assert not mismatch(SWITCHOVER, calls, has_hand_over=True)

@@ -33,6 +33,7 @@ constraints:
 """
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("slow", [("ip",), ("web",), ("ip", "web")], ids="+".join)
 @pytest.mark.parametrize("is_promotion", [True, False])
 def test_dependents_on_the_source_do_not_pull_a_move_back(is_promotion, slow):

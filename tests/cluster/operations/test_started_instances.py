@@ -176,6 +176,7 @@ def test_unchanged_resource_with_start_parameters_survives_a_disturbance(disturb
     assert site.everywhere() == before
 
 
+@pytest.mark.variation
 def test_unmanaged_resource_is_monitored_and_stopped_with_its_old_address():
     site = Site(primitive("ip: old"))
     site.apply(primitive("ip: new", ", meta: {managed: false}"))
@@ -250,6 +251,7 @@ def test_start_whose_result_was_lost_is_stopped_after_its_removal():
     assert site.everywhere() == []
 
 
+@pytest.mark.variation
 def test_instance_found_promoted_and_then_demoted_gets_a_change():
     site = Site(promotable())
     site.replace_runner(N2)
@@ -290,6 +292,7 @@ def _stops_fail(site):
     site.fails = lambda _node, run: run.action == "stop"
 
 
+@pytest.mark.variation
 def test_cleanup_after_a_failed_stop_still_removes_the_old_address():
     site = Site(clone("ip: old"))
     _stops_fail(site)
@@ -302,6 +305,7 @@ def test_cleanup_after_a_failed_stop_still_removes_the_old_address():
     assert [each.ip for each in site.everywhere()] == ["new"] * 3
 
 
+@pytest.mark.variation
 def test_expired_stop_failure_is_followed_by_a_probe_and_the_change():
     expiring = ", meta: {failure-timeout: 30s}"
     site = Site(primitive("v: old", expiring))
@@ -315,6 +319,7 @@ def test_expired_stop_failure_is_followed_by_a_probe_and_the_change():
     assert site.world.state(N1).status.of(site.host(), "x").failure is None
 
 
+@pytest.mark.variation
 def test_probe_after_an_expired_stop_failure_may_find_the_resource_stopped():
     expiring = ", meta: {failure-timeout: 30s}"
     site = Site(primitive("v: old", expiring))

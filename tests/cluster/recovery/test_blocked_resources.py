@@ -85,6 +85,7 @@ def test_mistake_is_out_of_the_lease_and_goes_with_its_configuration(mistake):
     assert not problems(world, N1)
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_time_releases_everything_on_a_lost_node_but_the_mistake(mistake):
     world = cluster()
@@ -106,6 +107,7 @@ def test_time_releases_everything_on_a_lost_node_but_the_mistake(mistake):
     world.until(lambda: runs_on(world, "typo"))
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_lost_node_is_not_fenced_for_a_mistake_or_for_its_removal(mistake):
     world = cluster()
@@ -200,6 +202,7 @@ def fencings(world):
     return [each.target for each in world.state(N1).fencings]
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_group_fails_over_up_to_its_mistaken_member(mistake):
     world = cluster()
@@ -225,6 +228,7 @@ def with_half_start():
     return world
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("command", [CleanUp(), Forget(node=N3, instance="app")])
 def test_forgotten_failure_stays_blocked_until_the_node_has_probed(command):
     world = with_half_start()
@@ -236,6 +240,7 @@ def test_forgotten_failure_stays_blocked_until_the_node_has_probed(command):
     assert not runs_on(world, "app")
 
 
+@pytest.mark.variation
 def test_renamed_resource_waits_for_the_failed_start_of_its_old_name():
     world = with_half_start()
     world.run(3.0)
@@ -247,6 +252,7 @@ def test_renamed_resource_waits_for_the_failed_start_of_its_old_name():
     assert status(world, N1)["activity"] == "recovering"
 
 
+@pytest.mark.variation
 def test_removed_failed_start_on_a_lost_node_keeps_nothing_recovering():
     world = with_half_start()
     world.run(30.0)
@@ -277,6 +283,7 @@ def test_removed_resource_that_has_run_on_a_lost_node_is_still_waited_for():
     assert status(world, N1)["activity"] == "recovering"
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("event", ["cleanup", "reboot", "maintenance"])
 def test_mistake_is_still_no_reason_to_fence_after(event):
     world = cluster()

@@ -441,6 +441,7 @@ def test_last_instance_is_restarted_for_on_fail_or_an_error(
     assert _runs(world, N1, "stop") > 0
 
 
+@pytest.mark.variation
 def test_retries_are_one_incident_that_names_the_failure() -> None:
     world = _cluster(_configuration(), NODES, fault=SLOW_API)
     world.run(40.0)

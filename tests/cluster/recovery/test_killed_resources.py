@@ -75,6 +75,7 @@ def changes(world, node):
     return [each for each in actions if each not in ("monitor", "notify")]
 
 
+@pytest.mark.variation
 @pytest.mark.long_except("block")
 @pytest.mark.parametrize("on_fail", ["restart", "block", "stop", "standby"])
 def test_database_is_recovered_in_place_after_every_loss_of_quorum(on_fail):
@@ -111,6 +112,7 @@ def test_missing_permission_after_a_kill_is_counted():
     assert counts(world) == {N2: 1}
 
 
+@pytest.mark.variation
 def test_real_failures_before_and_after_a_kill_are_counted():
     world = running(APP)
     crash(world.computers[N2])
@@ -137,6 +139,7 @@ def test_probe_of_a_later_crash_is_counted(is_found_crashed):
     assert counts(world) == {N2: 1}
 
 
+@pytest.mark.variation
 def test_resource_that_fails_every_check_after_a_kill_is_slowed_down():
     world = running(APP)
     world.computers[N2].failing.add("monitor")
@@ -165,6 +168,7 @@ def test_resource_without_a_lease_is_not_killed_so_its_failure_is_counted():
     assert counts(world) == {N2: 1}
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize("how", ["confirmed", "lost", "unnoticed"])
 def test_resource_without_a_lease_is_not_counted_after_a_reset(how):
     world = running(PLAIN_CLONE)

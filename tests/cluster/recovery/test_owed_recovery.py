@@ -119,6 +119,7 @@ class Site:
 DISTURBANCES = pytest.mark.parametrize("disturb", [Site.replan, Site.hand_over])
 
 
+@pytest.mark.variation
 @pytest.mark.long_except("1-replan", "9-hand_over")
 @DISTURBANCES
 @pytest.mark.parametrize("status", [1, 9])
@@ -135,6 +136,7 @@ def test_failed_primary_is_stopped_after_its_demote(disturb, status):
     assert site.world.state(N3).status.of(N1, "db").failure is None
 
 
+@pytest.mark.variation
 def test_failure_that_expires_during_the_demote_still_leads_to_a_stop():
     site = Site(SITE.replace("failure-timeout: default", "failure-timeout: 2s"))
     site.hold("n1 demote")
@@ -191,6 +193,7 @@ def test_dependent_waits_for_the_post_notifications_of_an_earlier_plan(disturb):
     assert site.world.state(N3).status.notifications == ()
 
 
+@pytest.mark.variation
 @pytest.mark.long_except("0")
 @pytest.mark.parametrize("seed", range(4))
 def test_two_clones_do_not_keep_repeating_their_pre_notifications(seed):
@@ -272,6 +275,7 @@ def test_post_notification_lists_only_the_changes_that_began():
     assert site.listed("n1 post-start") == [first]
 
 
+@pytest.mark.variation
 @DISTURBANCES
 def test_survivors_learn_of_a_lost_primary_before_the_promotion(disturb):
     site = Site()
@@ -364,6 +368,7 @@ def after_failed_promotion():
     return site
 
 
+@pytest.mark.variation
 @pytest.mark.long_except("cleanup", "failover")
 @pytest.mark.parametrize("trigger", ["cleanup", "move", "standby", "failover"])
 def test_healthy_primary_is_not_demoted_again_for_a_failed_promotion(trigger):
@@ -382,6 +387,7 @@ def test_healthy_primary_is_not_demoted_again_for_a_failed_promotion(trigger):
     assert primaries(world) == [N2]
 
 
+@pytest.mark.variation
 def test_only_candidate_is_tried_again_after_a_failed_promotion():
     site = Site()
     rate(site.world, n2=-1, n3=-1)
@@ -394,6 +400,7 @@ def test_only_candidate_is_tried_again_after_a_failed_promotion():
     assert primaries(site.world) == [N1]
 
 
+@pytest.mark.variation
 def test_third_instance_is_promoted_if_the_best_two_cannot_be():
     site = Site()
     for node in (N1, N2):
@@ -444,6 +451,7 @@ def test_failed_stop_in_an_unknown_role_prevents_a_promotion(doubt):
     assert "stop failed on n2" in problems(site.world)["resource-not-promoted"]["cause"]
 
 
+@pytest.mark.variation
 def test_paused_replica_does_not_delay_a_failover():
     site = Site()
     for _ in range(7):
@@ -457,6 +465,7 @@ def test_paused_replica_does_not_delay_a_failover():
     site.world.until(lambda: site.world.computers[N2].active, within=20.0)
 
 
+@pytest.mark.variation
 def test_paused_group_member_does_not_stop_the_rest_of_its_instance():
     text = SITE.replace("resource: db,", "resource: both,").replace(
         "clones:",
@@ -477,6 +486,7 @@ def test_paused_group_member_does_not_stop_the_rest_of_its_instance():
     assert site.changes() == []
 
 
+@pytest.mark.variation
 def test_demote_of_a_lost_node_is_reported_only_after_its_release():
     site = Site(SITE.replace("process}, operations", "stop}, operations"))
     site.hold("n1 demote")

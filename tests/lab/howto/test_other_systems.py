@@ -18,7 +18,11 @@ from tests.lab.howto.debian_cluster import debian_cluster, form_cluster
 from tests.lab.howto.other_systems import PATRONICTL, ApiClient, patroni_hosts
 from tests.lab.howto.page import follow, section, shell
 
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("systemd")]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.variation,
+    pytest.mark.usefixtures("systemd"),
+]
 needs_patroni = pytest.mark.skipif(
     not (shutil.which("patroni") and shutil.which("etcd")),
     reason="needs the Debian packages patroni, python3-etcd and etcd-server",
@@ -161,14 +165,12 @@ def keep_port_6443(cluster):
     follow(section(KUBERNETES, "Keep port 6443"), cluster.hosts, hooks)
 
 
-@pytest.mark.variation
 def test_kubernetes_address_serves_stand_ins_through_a_move(cluster):
     with ApiClient(cluster.rack, 8443) as client:
         balance_kubernetes(cluster, client, other_systems.start_tls_stand_ins)
     keep_port_6443(cluster)
 
 
-@pytest.mark.variation
 def test_openstack_addresses_follow_haproxy_through_its_restarts(cluster):
     def deploy():
         await_health(cluster, "failed")

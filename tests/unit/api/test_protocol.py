@@ -25,6 +25,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.variation
 @given(st.dictionaries(st.text(), JSON), st.text())
 def test_request_round_trips_as_a_single_line(
     args: dict[str, object], author: str

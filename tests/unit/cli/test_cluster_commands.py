@@ -3,6 +3,8 @@
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from clusterd.model.result import ExitCode
 from clusterd.state.command import Record
 from tests.fakes.api_server import ApiServerThread
@@ -99,6 +101,7 @@ def test_rolling_restart_stops_for_an_instance_that_reports_late(
     assert "Not restarted: n3" in done.stderr
 
 
+@pytest.mark.variation
 def test_resource_debug_needs_maintenance_and_rejects_second_instance(
     server: ApiServerThread, tmp_path: Path
 ) -> None:

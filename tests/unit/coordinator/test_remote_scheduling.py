@@ -124,6 +124,7 @@ def test_optional_order_holds_starts_but_not_the_failover() -> None:
     assert site.settle().places("nova") == {C1, C2}
 
 
+@pytest.mark.variation
 def test_parameter_change_rolls_one_member_at_a_time_across_coordinators() -> None:
     site = settled(remotes=6)
     site.configure(NEW)
@@ -141,6 +142,7 @@ def test_parameter_change_rolls_one_member_at_a_time_across_coordinators() -> No
     assert not site.log.state.status.rollouts
 
 
+@pytest.mark.variation
 def test_failed_update_halts_the_rollout_for_all_members() -> None:
     def fault(operation: Operation) -> ExitCode | None:
         is_new = operation.operation == "start" and operation.params["key"] == "new"

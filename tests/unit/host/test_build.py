@@ -56,6 +56,7 @@ def commit(tree, seconds):
         subprocess.run([*git, *words], cwd=tree, env=environment, check=True)
 
 
+@pytest.mark.variation
 def test_commits_and_local_changes_get_increasing_versions(tree):
     commit(tree, NOON)
     first = version_of(tree)

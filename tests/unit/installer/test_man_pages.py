@@ -35,6 +35,7 @@ def test_page_lists_the_options_of_its_program(page: str, module: str) -> None:
     assert listed == options_in_help(module)
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize("name", SUBCOMMANDS)
 def test_each_subcommand_has_a_section_with_its_options(name: str) -> None:
     listed = options_in_section("clusterd.1", f'.SS "{name}"')

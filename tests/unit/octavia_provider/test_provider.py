@@ -551,6 +551,7 @@ def test_load_balancer_is_online_soon_after_octavia_can_read_it_again(rig):
     assert rig.octavia.statuses(rig.balancer) == ("ACTIVE", "ONLINE")
 
 
+@pytest.mark.variation
 def test_pauses_between_failed_reads_grow_up_to_the_resend_interval(rig):
     reads = []
     rig.octavia.is_readable = False

@@ -5,6 +5,7 @@ import pytest
 from clusterd.sim.__main__ import main
 
 
+@pytest.mark.variation
 def test_passing_seeds_print_a_summary(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -23,6 +24,7 @@ def test_load_balancers_option_skips_a_seed_without_one(
     assert "0 seeds, 0 failed" in capsys.readouterr().out
 
 
+@pytest.mark.variation
 def test_story_option_prints_the_whole_trace(
     capsys: pytest.CaptureFixture[str],
 ) -> None:

@@ -75,6 +75,7 @@ def site():
     return Site()
 
 
+@pytest.mark.variation
 def test_lost_node_and_its_return_are_one_incident(site):
     del site.nodes["n1"]
     site.backend.lose("n1")
@@ -260,6 +261,7 @@ def test_single_crash_is_reported_and_resolved_without_a_cleanup(site):
     assert last.startswith("resolved: web")
 
 
+@pytest.mark.variation
 @pytest.mark.parametrize(("interval", "count"), [(7, 20), (150, 6)])
 def test_repeated_crashes_are_not_reported_each_time(site, interval, count):
     for _ in range(count):
@@ -279,6 +281,7 @@ def test_planned_work_sends_nothing(site):
     assert (site.tell(60), site.messages) == ([], [])
 
 
+@pytest.mark.variation
 def test_update_is_sent_for_an_error_and_at_once_for_an_outage(site):
     error = a_problem("resource-failed", "shop", severity="error")
     steps = [

@@ -54,6 +54,7 @@ def test_doctype_is_rejected(declared: bytes) -> None:
     assert refused(text) == [Code.CIB_UNSAFE]
 
 
+@pytest.mark.variation
 def test_oversized_input_is_rejected_before_parsing() -> None:
     assert refused(b" " * (SIZE_MAX + 1)) == [Code.CIB_UNSAFE]
     assert refused(b"<" * (TAGS_MAX + 1)) == [Code.CIB_UNSAFE]

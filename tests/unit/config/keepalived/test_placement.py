@@ -139,6 +139,7 @@ _IN_THE_GATE = {
 }
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize(
     ("case", "shape"),
     [
@@ -180,6 +181,7 @@ def test_scheduler_elects_as_vrrp_for_random_weights(seed):
     _compare(routers, draw.choice(list(SHAPES)))
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize("holder", ["n1", "n2"])
 @pytest.mark.parametrize("weight", [0, 2])
 def test_adopted_address_is_not_stopped_before_the_checks_have_results(holder, weight):

@@ -1,27 +1,24 @@
-"""Check log entries and snapshots against the schema of a release."""
+"""Check log entries and snapshots against the schema of the latest release."""
 
-import functools
 import json
 
+from tests.compat.release import LATEST
 from tests.compat.schema import violations
 
-
-@functools.cache
-def _schema(release):
-    return release.fixture("schema")
+_SCHEMA = LATEST.fixture("schema")
 
 
-def _violations(release, root, data):
+def _violations(root, data):
     version, _, text = data.partition(b" ")
     wrong = [] if version == b"1.0" else [f"{root}: envelope version {version}"]
-    return wrong + violations(_schema(release), root, json.loads(text))
+    return wrong + violations(_SCHEMA, root, json.loads(text))
 
 
-def entry_violations(release, data):
+def entry_violations(data):
     """List the parts of a log entry that a daemon of the release would reject."""
-    return _violations(release, "log entry", data)
+    return _violations("log entry", data)
 
 
-def snapshot_violations(release, data):
+def snapshot_violations(data):
     """List the parts of a snapshot that a daemon of the release would reject."""
-    return _violations(release, "snapshot", data)
+    return _violations("snapshot", data)

@@ -42,31 +42,27 @@ class Release:
         return json.loads((self.fixtures / f"{name}.json").read_bytes())
 
 
-FIRST = Release("0.1.0", "488cafc0f19e787e5eb0aedc41a857c05e56a5d9", format=1)
-SECOND = Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2)
-THIRD = Release("0.3.0", "b51a9a85b094ee5f01e8a394908b9dc2c2437fbd", format=3)
-FOURTH = Release("0.4.0", "fece6d6e0b13b5ed350f8222d7055be4751e4f51", format=4)
-FIFTH = Release("0.5.0", "fd72823652012c0549de1587d5cf4827be9fc9a6", format=5)
-SIXTH = Release("0.6.0", "bd773c01242c53390347c906afcf1b63bcc2a369", format=6)
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
-LATEST = RELEASES[-1]
-
-each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda e: e.version)
-earlier_releases_long = pytest.mark.parametrize(
-    "release",
-    [pytest.param(e, marks=() if e is LATEST else pytest.mark.long) for e in RELEASES],
-    ids=lambda each: each.version,
+RELEASES = (
+    Release("0.1.0", "488cafc0f19e787e5eb0aedc41a857c05e56a5d9", format=1),
+    Release("0.2.0", "aaf4d0c9c912ee518d4fa2634acdd70708c78ca9", format=2),
+    Release("0.3.0", "b51a9a85b094ee5f01e8a394908b9dc2c2437fbd", format=3),
+    Release("0.4.0", "fece6d6e0b13b5ed350f8222d7055be4751e4f51", format=4),
+    Release("0.5.0", "fd72823652012c0549de1587d5cf4827be9fc9a6", format=5),
+    Release("0.6.0", "bd773c01242c53390347c906afcf1b63bcc2a369", format=6),
 )
+"""The data that any of these has stored must open."""
+LATEST = RELEASES[-1]
+"""The only release whose programs must work beside the current ones."""
 
 
-def each_of_each_release(name, values):
-    """Parametrize `release` and `name`; `values` maps a release to `{id: value}`."""
+def each_release(first_format=1, *, earlier=()):
+    """Parametrize `release` from a log format on; `earlier` marks all but `LATEST`."""
     cases = [
-        pytest.param(release, value, id=f"{release.version}-{key}")
-        for release in RELEASES
-        for key, value in values(release).items()
+        pytest.param(each, id=each.version, marks=() if each is LATEST else earlier)
+        for each in RELEASES
+        if each.format >= first_format
     ]
-    return pytest.mark.parametrize(("release", name), cases)
+    return pytest.mark.parametrize("release", cases)
 
 
 def differences(old, new, path=""):
@@ -144,16 +140,11 @@ def released_programs(release, python=SYSTEM_PYTHON):
     return _cached(release, f"venv-{Path(python).resolve().name}", install) / "bin"
 
 
-def released_tree(release=FIRST):
+def released_tree(release):
     """Return the byte-compiled source of a release."""
 
     def unpack(tree):
         extract(release.commit, tree)
-        if release is FIRST:  # Later releases add the system calls that Python lacks.
-            calls = (ROOT / "clusterd/missing_syscalls.py").read_text()
-            (tree / "clusterd/missing_syscalls.py").write_text(f"{calls}add_missing()")
-            with (tree / "clusterd/__init__.py").open("a") as package:
-                package.write("import clusterd.missing_syscalls\n")
         compileall.compile_dir(tree / "clusterd", quiet=1)
 
     return _cached(release, "tree", unpack)

@@ -13,12 +13,10 @@ from contextlib import closing
 from pathlib import Path
 
 from clusterd.cli.backup_file import encrypt_backup
-from clusterd.config.loader import load
 from clusterd.daemon.identity import NodeIdentity, save_identity
 from clusterd.guard.state_file import GuardState, StateFile
-from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.host.helpers import guard_protocol, runner_protocol
-from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
+from clusterd.host.planner_frames import PlanRequest, frame
 from clusterd.host.resources.footprints import Footprint, Footprints
 from clusterd.host.resources.stop_records import StopRecord, StopRecords
 from clusterd.host.self_reset import reset_host, set_reset_permit
@@ -41,7 +39,7 @@ from clusterd.wire.backup import BACKUPS
 from clusterd.wire.codec import Codec, to_data
 from clusterd.wire.command import command_to_bytes, state_to_bytes
 from tests.compat import guard_session, interfaces, schema
-from tests.compat.history import PASSPHRASE, SITE, record_history
+from tests.compat.history import PASSPHRASE, record_history
 from tests.compat.release import ROOT
 
 
@@ -121,18 +119,13 @@ def _write_backup(folder, log):
     (folder / "cluster.backup").write_bytes(data)
 
 
-def _write_planner(folder, views, scratch):
+def _write_planner(folder, views):
     plans = {}
     for number, (name, view) in enumerate(views.items(), start=1):
         request = PlanRequest(number=number, state=view, transition=f"1-{number}")
         (folder / f"planner-{name}.frame").write_bytes(frame(request, LAYOUT_TRAILER))
         plans[name] = to_data(plan(view), Transition)["summary"]
     TransitionStore(folder).save("1-2", views["failover"], plan(views["failover"]))
-    (scratch / "clusterd").symlink_to(ROOT / "resource_agents")
-    agents = load(SITE, file="site.yaml", metadata=None).agents
-    metadata = {str(each): load_agent_metadata(each, [scratch]) for each in agents}
-    request = LoadRequest(number=3, text=SITE, file="site.yaml", metadata=metadata)
-    (folder / "planner-load.frame").write_bytes(frame(request, LAYOUT_TRAILER))
     return plans
 
 
@@ -258,7 +251,7 @@ def main(folder, scratch):
         "schema": schema.dump(roots),
         "codec-samples": list(_codec_samples(roots)),
         "planner-schema": schema.dump(pickled),
-        "planner-plans": _write_planner(folder, views, scratch),
+        "planner-plans": _write_planner(folder, views),
         "runner": list(_runner_samples()),
         "guard-requests": list(_guard_samples(folder, scratch)),
         "guard-session": guard_session.run(scratch, ROOT),

@@ -1,10 +1,10 @@
-"""All versions give operations the same digests, so an upgrade restarts nothing."""
+"""Operations keep the digests of the latest release, so an upgrade restarts nothing."""
 
 import json
 import subprocess
 import sys
 
-from tests.compat.release import ROOT, each_release, released_tree
+from tests.compat.release import LATEST, ROOT, released_tree
 
 SCRIPT = """
 import json
@@ -71,9 +71,8 @@ def operations_of(tree):
     return json.loads(done.stdout)
 
 
-@each_release
-def test_operations_have_the_digests_parameters_and_timeouts_of_the_release(release):
-    released = operations_of(released_tree(release))
+def test_operations_have_the_digests_parameters_and_timeouts_of_the_release():
+    released = operations_of(released_tree(LATEST))
 
     assert "unset monitor 10.0" in released
     assert operations_of(ROOT) == released

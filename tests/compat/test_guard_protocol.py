@@ -12,9 +12,9 @@ from clusterd.guard.state_file import StateFile
 from clusterd.host.build import LOADED_BUILD
 from clusterd.host.helpers import guard_protocol
 from tests.compat import guard_session
-from tests.compat.release import RELEASES, ROOT, differences, each_release
+from tests.compat.release import LATEST, ROOT, differences
 
-REQUESTS = [each for release in RELEASES for each in release.fixture("guard-requests")]
+REQUESTS = LATEST.fixture("guard-requests")
 
 
 def _parse(sample):
@@ -26,9 +26,8 @@ def test_released_request_is_parsed_to_the_same_values(sample):
     assert differences(sample["parsed"], dataclasses.asdict(_parse(sample))) == []
 
 
-@each_release
-def test_lease_and_hold_are_encoded_with_the_released_keys(release):
-    lease, hold = release.fixture("guard-requests")[:2]
+def test_lease_and_hold_are_encoded_with_the_released_keys():
+    lease, hold = LATEST.fixture("guard-requests")[:2]
 
     sent = json.loads(guard_protocol.lease_datagram(_parse(lease)))
 
@@ -36,10 +35,9 @@ def test_lease_and_hold_are_encoded_with_the_released_keys(release):
     assert differences(hold["message"], guard_protocol.hold_object(_parse(hold))) == []
 
 
-@each_release
-def test_state_files_are_read_and_written_with_the_released_keys(release, tmp_path):
+def test_state_files_are_read_and_written_with_the_released_keys(tmp_path):
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    held = {**release.fixture("guard-held"), "boot": boot}
+    held = {**LATEST.fixture("guard-held"), "boot": boot}
     (tmp_path / "old.sock.held").write_text(json.dumps(held))
     (tmp_path / "old.sock.until").write_bytes(struct.pack("=d", 812.5))
 
@@ -58,8 +56,6 @@ def test_state_files_are_read_and_written_with_the_released_keys(release, tmp_pa
 def test_real_guard_answers_like_the_released_one(tmp_path):
     session = guard_session.run(tmp_path, ROOT)
 
-    for release in RELEASES:
-        recorded = release.fixture("guard-session")
-        if "build" in recorded["attach"]:
-            recorded["attach"]["build"] = LOADED_BUILD
-        assert differences(recorded, session) == []
+    recorded = LATEST.fixture("guard-session")
+    recorded["attach"]["build"] = LOADED_BUILD
+    assert differences(recorded, session) == []

@@ -1,4 +1,4 @@
-"""Until an upgrade is finalized, the log and the state are those of the release.
+"""Until an upgrade is finalized, the log and the state are those of the latest release.
 
 Afterwards, the release cannot read them.
 """
@@ -22,13 +22,12 @@ from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
 from clusterd.state.command import Configure, Finalize, Found, Proposal
-from clusterd.state.formats import FORMAT, readable
+from clusterd.state.formats import FORMAT, readable, with_format
 from clusterd.wire import command as wire
 from tests.compat import replay
 from tests.compat.log_format import entry_violations, snapshot_violations
 from tests.compat.release import (
     LATEST,
-    RELEASES,
     ROOT,
     differences,
     each_release,
@@ -62,10 +61,9 @@ for decode, data in zip(
 
 
 class CheckingCodec:
-    """Validates all that nodes encode, and keeps the cluster at a release's format."""
+    """Validates all that nodes encode, and keeps the cluster at the released format."""
 
-    def __init__(self, release):
-        self.release = release
+    def __init__(self):
         self.entries = {}
         self.violations = set()
         self.commands = set()
@@ -78,11 +76,11 @@ class CheckingCodec:
     def proposal_to_bytes(self, proposal):
         """Encode and validate a log entry."""
         if isinstance(proposal.command, Found | Finalize):
-            command = replace(proposal.command, format=self.release.format)
+            command = replace(proposal.command, format=LATEST.format)
             proposal = replace(proposal, command=command)
         data = wire.command_to_bytes(proposal)
         self.commands.add(type(proposal.command).__name__)
-        self.violations.update(entry_violations(self.release, data))
+        self.violations.update(entry_violations(data))
         self.entries[data] = None
         return data
 
@@ -90,7 +88,7 @@ class CheckingCodec:
         """Encode and validate a snapshot."""
         data = wire.state_to_bytes(state)
         self.snapshots += 1
-        self.violations.update(snapshot_violations(self.release, data))
+        self.violations.update(snapshot_violations(data))
         return data
 
     def state_to_bytes_in_steps(self, state):
@@ -115,7 +113,7 @@ def replay_differences(release, entries, step=1):
     return []
 
 
-@each_release
+@each_release(earlier=pytest.mark.variation)
 def test_each_recorded_entry_gives_the_state_of_a_released_replica(release, tmp_path):
     assert replay_differences(release, stored_entries(release, tmp_path)) == []
 
@@ -130,30 +128,30 @@ class FinalizingCluster(FakeBackend):
         return super().commit(command, request)
 
 
-def _decoded_by(release, entry, snapshot):
-    """Return what a release says to a log entry and to a snapshot."""
+def _decoded_by(entry, snapshot):
+    """Return what the release says to a log entry and to a snapshot."""
     return subprocess.check_output(
         [sys.executable, "-c", DECODE],
         input=b"\n".join((entry, snapshot)),
-        cwd=released_tree(release),
+        cwd=released_tree(LATEST),
     ).splitlines()
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda e: e.version)
-def test_release_stops_at_finalize_and_at_later_snapshots(release, tmp_path):
+def test_release_stops_at_finalize_and_at_later_snapshots(tmp_path):
     """A daemon does not compare formats, and would compute another state."""
     cluster = FinalizingCluster.with_nodes("n1", text="")
     founded = wire.state_to_bytes(cluster.replicated)
-    flags = {f"excludes_format_{each}": release.format > each for each in range(2, 7)}
-    cluster.replicated = replace(cluster.replicated, format=release.format, **flags)
+    cluster.replicated = with_format(
+        replace(cluster.replicated, format=0), LATEST.format
+    )
 
     asyncio.run(Lbaas(cluster).send("upgrade-finalize"))
 
-    assert cluster.replicated.format == FORMAT > release.format
-    own = stored_entries(release, tmp_path)[0], stored_snapshot(release, tmp_path)
-    assert _decoded_by(release, *own) == [b"accepted"] * 2
+    assert cluster.replicated.format == FORMAT > LATEST.format
+    own = stored_entries(LATEST, tmp_path)[0], stored_snapshot(LATEST, tmp_path)
+    assert _decoded_by(*own) == [b"accepted"] * 2
     for snapshot in (founded, wire.state_to_bytes(cluster.replicated)):
-        answers = _decoded_by(release, cluster.entry, snapshot)
+        answers = _decoded_by(cluster.entry, snapshot)
         assert [b"excludes_format_" in each for each in answers] == [True] * 2, answers
 
 
@@ -165,25 +163,14 @@ SUBJECTS = {
 
 
 @pytest.mark.sim
-@pytest.mark.long_except(
-    *(f"{subject}-{LATEST.version}" for subject in SUBJECTS),
-    *(f"membership-{each.version}" for each in RELEASES),
-)
-@pytest.mark.parametrize(
-    ("subject", "release"),
-    [
-        pytest.param(subject, release, id=f"{subject}-{release.version}")
-        for subject in SUBJECTS
-        for release in RELEASES
-    ],
-)
-def test_simulated_cluster_keeps_to_the_released_format(release, subject):
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_simulated_cluster_keeps_to_the_released_format(subject):
     theme, is_wanted = SUBJECTS[subject]
     drawn = (draw(seed, 3, theme) for seed in range(5000))
     capped = (replace(e, format=min(e.format, LATEST.format)) for e in drawn)
-    wanted = (e for e in capped if e.format == release.format and is_wanted(e))
+    wanted = (e for e in capped if e.format == LATEST.format and is_wanted(e))
     for scenario in islice(wanted, 5):  # Not every run loses a node.
-        codec = CheckingCodec(release)
+        codec = CheckingCodec()
 
         def build(settings, _, *rest, codec=codec, **named):
             return NodeMachine(settings, codec, *rest, **named)
@@ -196,7 +183,7 @@ def test_simulated_cluster_keeps_to_the_released_format(release, subject):
     assert codec.violations == set()
     assert codec.snapshots > 0, verdict.violation
     assert codec.commands >= {"Admit", "Configure", "Evict"}, verdict.violation
-    assert replay_differences(release, [*codec.entries], step=10) == []
+    assert replay_differences(LATEST, [*codec.entries], step=10) == []
 
 
 @pytest.fixture(scope="module")
@@ -208,11 +195,10 @@ def shipped_metadata(tmp_path_factory):
     return {str(name): load_agent_metadata(name, [folder]) for name in names}
 
 
-@each_release
 @pytest.mark.parametrize(
     "file", CONFIGURATIONS, ids=lambda e: f"{e.parent.name}-{e.name}"
 )
-def test_configuration_fits_the_released_format(release, file, shipped_metadata):
+def test_configuration_fits_the_released_format(file, shipped_metadata):
     text = file.read_text()
     named = load(text, file=file.name, metadata=None).agents
     words = tuple(Parameter(name=each) for each in {*re.findall(r"(\w+):", text)})
@@ -227,8 +213,8 @@ def test_configuration_fits_the_released_format(release, file, shipped_metadata)
     loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
     assert loaded.configuration is not None, loaded.diagnostics
 
-    configuration = readable(expand_bundles(loaded.configuration), release.format)
+    configuration = readable(expand_bundles(loaded.configuration), LATEST.format)
 
     command = Configure(text=text, configuration=configuration)
     data = wire.command_to_bytes(Proposal(request="r", command=command))
-    assert entry_violations(release, data) == []
+    assert entry_violations(data) == []

@@ -13,14 +13,11 @@ import pytest
 import clusterd
 from clusterd.host.tool_directory import write_tool_directory
 from tests.compat import interfaces
-from tests.compat.release import RELEASES, ROOT, each_release
+from tests.compat.release import LATEST, RELEASES, ROOT
 
 pytestmark = pytest.mark.untimed
 
-NAMES = {
-    kind: {name for release in RELEASES for name in release.fixture("names")[kind]}
-    for kind in RELEASES[0].fixture("names")
-}
+NAMES = {kind: set(names) for kind, names in LATEST.fixture("names").items()}
 
 
 @pytest.mark.parametrize("kind", interfaces.NAME_LISTS)
@@ -28,9 +25,8 @@ def test_released_names_still_exist(kind):
     assert NAMES[kind] - set(interfaces.NAME_LISTS[kind]()) == set()
 
 
-@each_release
-def test_prefixes_and_service_names_are_unchanged(release):
-    released = release.fixture("constants")
+def test_prefixes_and_service_names_are_unchanged():
+    released = LATEST.fixture("constants")
 
     assert {name: interfaces.constant(name) for name in released} == released
 
@@ -119,11 +115,10 @@ def _accepts_released_calls(old, new):
     )
 
 
-@each_release
-def test_client_and_sdk_accept_released_calls(release):
+def test_client_and_sdk_accept_released_calls():
     changed = {
         path: (released, interfaces.parameters(path))
-        for path, released in release.fixture("python").items()
+        for path, released in LATEST.fixture("python").items()
         if not _accepts_released_calls(released.split(), interfaces.parameters(path))
     }
 

@@ -1,4 +1,4 @@
-"""A release writes a data directory, the current code continues, and the release too.
+"""A release writes a data directory, and the current code continues with it.
 
 No data directory is stored, because it holds private keys. Each release writes what
 its log format can store.
@@ -12,7 +12,7 @@ import pytest
 
 from scripts.lab.waiting import wait_until
 from tests.compat.one_node import TIMEOUT, booted, current
-from tests.compat.release import differences, earlier_releases_long, released_programs
+from tests.compat.release import LATEST, differences, each_release, released_programs
 
 pytestmark = [pytest.mark.lab, pytest.mark.light]
 
@@ -113,7 +113,13 @@ load-balancers:
 """,
         "\nclones:\n": "  recorded-clone: {resource: recorded, promotable: true}\n",
     },
-    6: {},
+    6: {
+        "\nresources:\n": """\
+  held: {agent: clusterd:Dummy}
+  route: {agent: clusterd:Route, params: {routes: blackhole 203.0.113.0/24}}
+""",
+        "        proxy-protocol: v1\n": "        algorithm: source-ip-port\n",
+    },
 }
 """For each log format, what it adds to the configuration, and after which text."""
 BEFORE_THE_SNAPSHOT = (
@@ -210,6 +216,8 @@ def write(node, log_format):
         node.ctl("secret delete dropped")
     if log_format >= 5:
         write_format_5(node)
+    if log_format >= 6:
+        node.ctl("resource stop held -m paused --yes --wait=2min")
     node.ctl("wait --wait 2min")
 
 
@@ -287,12 +295,18 @@ def await_resources(node):
     node.ctl("wait --wait 2min")
 
 
-@earlier_releases_long
-def test_data_of_the_release_opens_and_stays_readable_for_it(release, tmp_path_factory):
+@each_release(earlier=pytest.mark.long)
+def test_data_directory_and_backup_of_the_release_open(release, tmp_path_factory):
     programs = released_programs(release)
     home = tmp_path_factory.mktemp("home")
+    (home / "passphrase").write_text("not-a-real-passphrase\n")
+    backup = f"{home}/one.backup --passphrase-file {home}/passphrase"
+    has_backups = release.format >= 2
     with booted(programs, home) as node:
         write(node, release.format)
+        if has_backups:
+            node.ctl(f"cluster backup {backup}")
+            backed_up = read_backed_up(node, home)
         before = read(node, release.format)
     with closing(sqlite3.connect(f"file:{home}/data/log.db?mode=ro", uri=True)) as log:
         assert log.execute("SELECT id FROM snapshot WHERE id >= 1000").fetchall()
@@ -306,18 +320,14 @@ def test_data_of_the_release_opens_and_stays_readable_for_it(release, tmp_path_f
         assert node.json("user whoami")["name"] == "alice"
         node.ctl("context use --none")
 
-    (home / SECRET).unlink()
-    (home / "passphrase").write_text("not-a-real-passphrase\n")
-    backup = f"{home}/one.backup --passphrase-file {home}/passphrase"
-    with booted(programs, home) as node:  # Until `finalize`, a node can go back.
-        await_resources(node)
-        node.await_started("newest")
-        if release.format < 2:
-            return
-        node.ctl(f"cluster backup {backup}")
-        before = read_backed_up(node, home)
+    if release is LATEST:  # Until `finalize`, a node can go back.
+        (home / SECRET).unlink()
+        with booted(programs, home) as node:
+            await_resources(node)
+            node.await_started("newest")
 
-    with current(tmp_path_factory.mktemp("fresh")) as node:
-        node.init()
-        node.ctl(f"cluster restore {backup} --yes")
-        assert differences(before, read_backed_up(node, home)) == []
+    if has_backups:
+        with current(tmp_path_factory.mktemp("fresh")) as node:
+            node.init()
+            node.ctl(f"cluster restore {backup} --yes")
+            assert differences(backed_up, read_backed_up(node, home)) == []

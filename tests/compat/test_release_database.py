@@ -1,4 +1,4 @@
-"""A release's PostgreSQL agent and the current one take turns on one database."""
+"""The current agent runs the PostgreSQL database that a release has set up."""
 
 import shutil
 import subprocess
@@ -10,7 +10,7 @@ import pytest
 from clusterd.model.format_changes import REPLICATION_RECORD_FORMAT
 from scripts.lab.waiting import wait_until
 from tests.compat.one_node import TIMEOUT, booted, current
-from tests.compat.release import RELEASES, released_programs
+from tests.compat.release import LATEST, each_release, released_programs
 
 pytestmark = [pytest.mark.lab, pytest.mark.light]
 
@@ -37,6 +37,7 @@ ADD_ROW = (
     "CREATE TABLE IF NOT EXISTS t ();"
     " INSERT INTO t DEFAULT VALUES; SELECT count(*) FROM t"
 )
+STOP = "resource stop db --yes --wait=2min"  # This frees its shared memory.
 
 
 @pytest.fixture
@@ -81,11 +82,7 @@ def add_row(node, bindir):
     return sql(ADD_ROW), node.ask("replication", resource="db")["data"].split()[0]
 
 
-@pytest.mark.parametrize(
-    "release",
-    [each for each in RELEASES if each.format >= REPLICATION_RECORD_FORMAT],
-    ids=lambda each: each.version,
-)
+@each_release(first_format=REPLICATION_RECORD_FORMAT, earlier=pytest.mark.long)
 def test_each_version_promotes_the_database_and_writes_to_it(release, home, bindir):
     programs = released_programs(release)
     with booted(programs, home) as node:
@@ -97,7 +94,10 @@ def test_each_version_promotes_the_database_and_writes_to_it(release, home, bind
 
     with current(home) as node:
         assert add_row(node, bindir) == ("2", system)
+        if release is not LATEST:  # Only the latest release must start again.
+            node.ctl(STOP)
+            return
 
     with booted(programs, home) as node:
         assert add_row(node, bindir) == ("3", system)
-        node.ctl("resource stop db --yes --wait=2min")  # This frees its shared memory.
+        node.ctl(STOP)

@@ -5,14 +5,13 @@ import json
 import pytest
 
 from clusterd.host.helpers.runner_protocol import decode, encode
-from tests.compat.release import RELEASES, differences
+from tests.compat.release import LATEST, differences
 
 each_message = pytest.mark.parametrize(
     "sample",
     [
-        pytest.param(each, id=f"{release.version}-{json.loads(each['full'])['is']}")
-        for release in RELEASES
-        for each in release.fixture("runner")
+        pytest.param(each, id=json.loads(each["full"])["is"])
+        for each in LATEST.fixture("runner")
     ],
 )
 

@@ -10,28 +10,26 @@ from clusterd.state.local.vitals import Vitals
 from clusterd.wire.codec import Codec
 from tests.compat import schema
 from tests.compat.interfaces import CODEC_ROOTS
-from tests.compat.release import FIRST, LATEST, each_of_each_release
+from tests.compat.release import LATEST
 
-RELEASED = FIRST.fixture("schema")
+RELEASED = LATEST.fixture("schema")
 EVICT = "clusterd.state.command.Evict"
 PROOF = "clusterd.model.membership.Proof"
 
-each_root = each_of_each_release(
-    "root", lambda release: {each: each for each in release.fixture("schema")["roots"]}
-)
+each_root = pytest.mark.parametrize("root", RELEASED["roots"])
 
 
 @each_root
-def test_released_schema_has_only_additions(release, root):
+def test_released_schema_has_only_additions(root):
     current = schema.dump({root: resolve_name(CODEC_ROOTS[root])})
 
-    assert schema.breaking_changes(release.fixture("schema"), current, root) == []
+    assert schema.breaking_changes(RELEASED, current, root) == []
 
 
 @each_root
-def test_released_samples_encode_to_the_same_bytes(release, root):
+def test_released_samples_encode_to_the_same_bytes(root):
     codec = Codec(resolve_name(CODEC_ROOTS[root]))
-    recorded = release.fixture("codec-samples")
+    recorded = LATEST.fixture("codec-samples")
     samples = [text.encode() for name, text in recorded if name == root]
 
     assert samples
@@ -39,8 +37,7 @@ def test_released_samples_encode_to_the_same_bytes(release, root):
 
 
 def test_health_report_has_exactly_the_fields_that_the_release_knows():
-    types = LATEST.fixture("schema")["types"]
-    known = _fields(types, "clusterd.state.local.vitals.Vitals")
+    known = _fields(RELEASED["types"], "clusterd.state.local.vitals.Vitals")
     names = [each.name for each in fields(Vitals)]
     filled = object()
 

@@ -18,8 +18,8 @@ from clusterd.wire import command as wire
 from clusterd.wire.backup import BACKUPS
 from clusterd.wire.codec import to_data
 from tests.compat.history import PASSPHRASE
-from tests.compat.log_format import entry_violations, snapshot_violations
-from tests.compat.release import RELEASES, differences, each_release
+from tests.compat.log_format import snapshot_violations
+from tests.compat.release import LATEST, differences, each_release
 from tests.compat.replay import snapshots, without_prose
 from tests.compat.samples import sample_datagram
 from tests.compat.schema import violations
@@ -29,7 +29,7 @@ from tests.fakes.backend import FakeBackend
 pytestmark = pytest.mark.untimed
 
 
-@each_release
+@each_release()
 def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
     stored = stored_entries(release, tmp_path)
 
@@ -38,28 +38,27 @@ def test_log_entries_encode_to_the_same_bytes(release, tmp_path):
     kinds = {type(each.command) for each in proposals}
     assert len(kinds) == {1: 27, 2: 47, 3: 49, 4: 52, 5: 57, 6: 59}[release.format]
     assert [wire.command_to_bytes(each) for each in proposals] == stored
-    assert [line for each in stored for line in entry_violations(release, each)] == []
 
 
-@each_release
+@each_release()
 def test_snapshot_encodes_to_the_same_bytes(release, tmp_path):
     stored = stored_snapshot(release, tmp_path)
 
     assert wire.state_to_bytes(wire.state_from_bytes(stored)) == stored
 
 
-@each_release
+@each_release()
 def test_replaying_the_log_gives_the_state_of_a_released_replica(release, tmp_path):
     """`test_log_format` compares the earlier states with those of the released code."""
     entries = stored_entries(release, tmp_path)
 
     (state,) = snapshots(entries, step=len(entries))
 
-    assert snapshot_violations(release, state) == []
+    assert snapshot_violations(state) == []
     assert without_prose(state) == without_prose(stored_snapshot(release, tmp_path))
 
 
-@each_release
+@each_release()
 def test_identity_file_keeps_its_fields(release, tmp_path):
     save_identity(tmp_path / "node.json", load_identity(release.fixtures / "node.json"))
 
@@ -67,7 +66,7 @@ def test_identity_file_keeps_its_fields(release, tmp_path):
     assert differences(release.fixture("node"), written) == []
 
 
-@pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)
+@each_release(first_format=4)
 def test_footprint_keeps_its_fields(release, tmp_path):
     footprint = Footprints(release.fixtures).read("footprint")
 
@@ -77,7 +76,7 @@ def test_footprint_keeps_its_fields(release, tmp_path):
     assert differences(*(json.loads(each.read_bytes()) for each in files)) == []
 
 
-@pytest.mark.parametrize("release", RELEASES[4:], ids=lambda e: e.version)
+@each_release(first_format=5)
 def test_stop_record_keeps_its_fields(release, tmp_path):
     record = StopRecords(release.fixtures).read("stop-record")
 
@@ -87,7 +86,7 @@ def test_stop_record_keeps_its_fields(release, tmp_path):
     assert differences(*(json.loads(each.read_bytes()) for each in files)) == []
 
 
-@pytest.mark.parametrize("release", RELEASES[4:], ids=lambda e: e.version)
+@each_release(first_format=5)
 def test_reason_of_a_self_reset_is_read(release):
     (reason,) = read_reset_reasons(release.fixtures / "reset-reason.json")
 
@@ -95,21 +94,20 @@ def test_reason_of_a_self_reset_is_read(release):
     assert differences(release.fixture("reset-reason"), read) == []
 
 
-@pytest.mark.parametrize("release", RELEASES[3:], ids=lambda e: e.version)
-def test_udp_heartbeat_encodes_to_the_same_bytes(release):
-    assert sample_datagram() == (release.fixtures / "heartbeat.datagram").read_bytes()
+def test_udp_heartbeat_encodes_to_the_same_bytes():
+    assert sample_datagram() == (LATEST.fixtures / "heartbeat.datagram").read_bytes()
 
 
-@each_release
+@each_release()
 def test_saved_transition_loads(release):
     saved = TransitionStore(release.fixtures).load("1-2")
 
     assert saved.header.index == saved.state.index > 0
     data = to_data(saved.state, ClusterState)
-    assert violations(release.fixture("schema"), "saved transition input", data) == []
+    assert violations(LATEST.fixture("schema"), "saved transition input", data) == []
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda e: e.version)
+@each_release(first_format=2)
 def test_backup_file_is_restored_to_a_new_cluster(release):
     file = (release.fixtures / "cluster.backup").read_bytes()
     content = decrypt_backup(file, PASSPHRASE)

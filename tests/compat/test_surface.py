@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.compat.release import each_release
+from tests.compat.release import LATEST
 from tests.compat.surface import incompatibilities, surface
 
 # The metrics and alerts come from a daemon in its own namespaces.
@@ -14,9 +14,8 @@ def offered():
     return surface()
 
 
-@each_release
-def test_all_that_the_release_offered_remains(release, offered):
-    assert list(incompatibilities(release.fixture("surface"), offered)) == []
+def test_all_that_the_release_offered_remains(offered):
+    assert list(incompatibilities(LATEST.fixture("surface"), offered)) == []
 
 
 def test_removed_and_newly_required_names_are_reported():

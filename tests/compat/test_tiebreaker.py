@@ -1,4 +1,4 @@
-"""The nodes of a pair agree on the winner while one of them runs a release."""
+"""Any release's tie-breaker is read, and the latest release reads the current one."""
 
 from dataclasses import replace
 
@@ -6,25 +6,42 @@ import pytest
 
 from clusterd.model.format_changes import PAIR_FORMAT
 from tests.agents.tiebreakers import NEEDS_SANLOCK, blank, pair
-from tests.compat.release import RELEASES, released_tree
+from tests.compat.release import LATEST, each_release, released_tree
 
 pytestmark = [pytest.mark.process, pytest.mark.parallel]
 
 WON, NO_ROUND, LOST = 0, 7, 8
 
 
-@pytest.mark.parametrize(
+each_storage = pytest.mark.parametrize(
     "storage", ["directory", pytest.param("disk", marks=NEEDS_SANLOCK)]
 )
-@pytest.mark.parametrize(
-    "release", [e for e in RELEASES if e.format >= PAIR_FORMAT], ids=lambda e: e.version
-)
-def test_rounds_and_claims_of_one_version_bind_the_other(release, storage, tmp_path):
-    location = blank(tmp_path / "disk") if storage == "disk" else tmp_path
-    new, old = pair(location, tmp_path)
+
+
+def new_and_old(release, storage, directory):
+    """Return two nodes, of which the second has the agent of a release."""
+    location = blank(directory / "disk") if storage == "disk" else directory
+    new, old = pair(location, directory)
     tree = released_tree(release)
     agent = tree / "resource_agents/Tiebreaker"
-    old = replace(old, agent=agent, extra={"PYTHONPATH": str(tree)})
+    return new, replace(old, agent=agent, extra={"PYTHONPATH": str(tree)})
+
+
+@each_storage
+@each_release(first_format=PAIR_FORMAT, earlier=pytest.mark.variation)
+def test_claim_that_a_release_has_stored_still_decides(release, storage, tmp_path):
+    nodes = new_and_old(release, storage, tmp_path)
+    loser, winner = (each.having(round="1-a") for each in nodes)
+    assert [winner.run(each).code for each in ("prepare", "claim")] == [0, WON]
+
+    upgraded = replace(loser, parameters=winner.parameters)
+
+    assert (loser.run("claim").code, upgraded.run("claim").code) == (LOST, WON)
+
+
+@each_storage
+def test_rounds_and_claims_of_one_version_bind_the_other(storage, tmp_path):
+    new, old = new_and_old(LATEST, storage, tmp_path)
 
     for token, nodes in (("1-a", (old, new)), ("2-b", (new, old))):
         loser, winner = (each.having(round=token) for each in nodes)

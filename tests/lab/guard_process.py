@@ -87,8 +87,6 @@ class GuardProcess:
         self.path = directory / "guard.sock"
         self._hosts = hosts
         self._options = options
-        self.source: Path | None = None
-        """The tree of another version, from which the next guard is started."""
         self._process: subprocess.Popen[bytes] | None = None
         self._connections: list[GuardConnection] = []
 
@@ -114,7 +112,6 @@ class GuardProcess:
                 *(sys.executable, "-m", "clusterd.guard"),
                 *("--socket", str(self.path), *self._options),
             ],
-            cwd=self.source,
         )
         deadline = boottime() + 30
         while not self.path.exists() or self.path.stat().st_ino == before:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.release import released_tree
+from tests.compat.release import RELEASES
 from tests.lab.debian import (
     attempt,
     can_install_packages,
@@ -54,9 +54,7 @@ def assert_removed(host: SystemdHost) -> None:
 def test_install_takes_over_and_uninstall_protects_resources() -> None:
     with systemd_host(BIND_MOUNTS) as host:
         units = path_on(host, "/etc/systemd/system")
-        shutil.copytree(
-            released_tree() / "packaging/systemd", units, dirs_exist_ok=True
-        )
+        shutil.copytree(RELEASES[0].fixtures / "systemd", units, dirs_exist_ok=True)
         shell(host, f"ln -s {CLUSTERD} {sys.prefix}/bin/clusterctl /usr/bin/")
         shell(host, "systemctl enable --now clusterd clusterd-drain")
         shell(host, FORM_CLUSTER)

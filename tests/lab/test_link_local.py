@@ -22,7 +22,6 @@ from scripts.lab.cluster import Cluster
 from scripts.lab.topology import lab
 from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
-from tests.compat.release import SECOND, released_tree
 from tests.lab.guard_process import GuardProcess
 from tests.lab.leased_addresses import Guard, later, sh
 from tests.lab.two_hosts import TwoHosts, boottime, inside
@@ -82,10 +81,8 @@ def answers(hosts, nic, attempts=2):
 
 
 @contextmanager
-def leased_guard(hosts, directory, source=None):
-    guard = GuardProcess(hosts, directory)
-    guard.source = source
-    with guard:
+def leased_guard(hosts, directory):
+    with GuardProcess(hosts, directory) as guard:
         lease(guard, 600)
         yield guard
 
@@ -202,37 +199,6 @@ def test_third_party_agents_get_a_lease_for_each_copy(hosts, tmp_path):
         assert run_third_party(runner, "stop", "eth0") == 0
 
         assert copies() == {"eth1": "leased", **HOST_ONLY}
-
-
-def test_released_guard_refuses_a_second_copy_and_keeps_the_first(hosts, tmp_path):
-    with (
-        leased_guard(hosts, tmp_path, released_tree(SECOND)) as guard,
-        closing(AddressLeases(guard.path, Loop())) as runner,
-    ):
-        first, second = vip(guard, "eth0"), vip(guard, "eth1")
-        assert first.run("start").code == 0
-
-        assert "already in use on eth0" in second.run("start").reason
-        assert second.run("stop").code == 0
-        assert run_third_party(runner, "start", "eth1") == 1
-
-        assert copies() == {"eth0": "leased", **HOST_ONLY}
-        assert first.run("stop").code == 0
-        assert copies() == HOST_ONLY
-
-
-def test_released_guard_removes_a_copy_that_a_newer_one_expected(hosts, tmp_path):
-    with leased_guard(hosts, tmp_path) as guard:
-        request = {"resource": "b", "address": IP, "nic": "eth1"}
-        assert guard.connect().request(verb="expect", **request) == {"ok": True}
-        add("eth1")
-
-        guard.signal(SIGKILL)
-        guard.source = released_tree(SECOND)
-        guard.start()
-        lease(guard, 0.3).wait_for_event("released")
-
-        assert "eth1" not in copies()
 
 
 ROUTER = """\

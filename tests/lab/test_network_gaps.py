@@ -5,7 +5,6 @@ The observer is one file, to which each process appends its name, host and PID.
 
 import contextlib
 import json
-import shutil
 import time
 from itertools import groupby
 
@@ -18,8 +17,6 @@ from scripts.lab.switch import paths_among, paths_of
 from scripts.lab.testbed import boot_now
 from scripts.lab.topology import VIP
 from scripts.lab.waiting import wait_until
-from tests.compat.release import THIRD, released_package
-from tests.lab.debian import clusterd_package
 from tests.lab.howto.debian_cluster import debian_cluster
 from tests.lab.howto.page import TIMEOUT, shell
 
@@ -34,11 +31,6 @@ while os.write(os.open("/lab/journal", os.O_WRONLY | os.O_APPEND), line):
     time.sleep(0.05)
 """
 UNIT = "[Service]\nExecStart=/lab/writer unit\nExecReload=/bin/kill -HUP $MAINPID\n"
-USE_OLD_PACKAGE = """
-systemctl disable --now clusterd clusterd-drain
-rm -rf /etc/systemd/system/clusterd* /usr/bin/cluster[dc]* /var/lib/clusterd
-dpkg --install /lab/old.deb
-"""
 WRITERS = ("unit", "process")
 CONFIGURATION = {
     "resources": {
@@ -107,12 +99,6 @@ class Site:
         )
         return former.path(f"/proc/{unit.split()[-1]}")
 
-    def kill_guard(self, host, process):
-        """Check that the next guard kills a frozen process."""
-        assert "clusterd-frozen" in (process / "cgroup").read_text()
-        shell(host, "pkill -KILL -f '[c]lusterd.guard'")
-        wait_until("the kill", lambda: not process.exists())
-
     def reconnect(self, former):
         """Check that the former writers have not written since their successors."""
         former.reconnect()
@@ -138,8 +124,8 @@ class Site:
 
 
 @contextlib.contextmanager
-def running_site(directory, packages=None):
-    """Run the writers; with `packages`, under the one that is named `old`."""
+def running_site(directory):
+    """Form a cluster, and run the writers."""
     with debian_cluster(directory) as cluster:
         site, shared = Site(cluster), cluster.rack.shared
         site.journal.touch()
@@ -148,15 +134,10 @@ def running_site(directory, packages=None):
         (shared / "writer.service").write_text(UNIT)
         (shared / "cluster.yaml").write_text(yaml.safe_dump(CONFIGURATION))
         cluster.on_all("cp /lab/writer.service /etc/systemd/system")
-        for name, file in (packages or {}).items():
-            shutil.copy(file, shared / f"{name}.deb")
-        if packages:
-            cluster.on_all(USE_OLD_PACKAGE)
-            form_on_rack(site.hosts, "--cluster=gaps", "--timing=default")
-        else:  # A join must survive a path with a smaller MTU too.
-            heal = site.switch.limit_mtu(paths_among(site.hosts), 1280)
-            form_on_rack(site.hosts, "--cluster=gaps")
-            heal()
+        # A join must survive a path with a smaller MTU too.
+        heal = site.switch.limit_mtu(paths_among(site.hosts), 1280)
+        form_on_rack(site.hosts, "--cluster=gaps")
+        heal()
         shell(site.hosts[0], "clusterctl config apply /lab/cluster.yaml --yes --wait")
         yield site
 
@@ -172,50 +153,6 @@ def running(tmp_path_factory):
 def site(running):
     running.begin()
     return running
-
-
-@pytest.mark.long
-def test_released_daemon_or_guard_never_lets_a_frozen_process_run_again(tmp_path):
-    """The other two nodes run 0.3.0, which cannot freeze resources.
-
-    This test is first, to have one lab at a time.
-    """
-    packages = {"old": released_package(THIRD), "new": clusterd_package(tmp_path)}
-    with running_site(tmp_path / "rack", packages) as site:
-        host = site.hosts[1]
-
-        def use(package, *processes):
-            shell(host, f"dpkg --install /lab/{package}.deb")
-            for each in processes:
-                shell(host, f"clusterctl node reload --process {each}")
-            if site.cluster.holder() is not host:
-                shell(host, f"clusterctl move all {host.name} --yes --wait")
-            site.begin()
-
-        site.begin()
-        use("new", "daemon")
-        assert not site.cut_off_holder().exists()
-        site.reconnect(host)
-
-        use("new", "guard", "runner")
-        use("old", "daemon")
-        assert not site.cut_off_holder().exists()
-        site.reconnect(host)
-
-        use("new", "daemon")
-        use("old")
-        site.kill_guard(host, site.cut_off_holder())
-        site.reconnect(host)
-
-        # The released voters may evict it, or grant the renewal that thaws.
-        use("new", "guard")
-        site.switch.start_gap(site.hosts, 2 * DEFAULT.lease)
-        time.sleep(3 * DEFAULT.lease)
-        site.await_writes()
-        site.await_health()
-        for each in map(site.writers, WRITERS):
-            assert len(each) == len(set(each)), each
-        assert site.cluster.holders.overlap_seconds(0.0) == 0
 
 
 @pytest.mark.variation

@@ -88,6 +88,7 @@ find . -maxdepth 1 -name 'clusterd?*'
 find clusterd -name '*.pth' -o -name site-packages -empty
 find clusterd -name '*.py' -newer clusterd/pyvenv.cfg
 """
+APPLY = "clusterctl cluster upgrade apply --pause 1s"
 DROP_IN = "/etc/systemd/system/clusterd.service.d/override.conf"
 
 
@@ -219,36 +220,30 @@ def without_harm(site):
     assert set(restarts) == {"0\n"}
 
 
+def upgrade_and_go_back(site):
+    """Upgrade all members, and take them back to the release, n2 first."""
+    site.install(site.members, "new.deb")
+    shell(site.first, APPLY)
+    site.install(site.members, "old.deb")
+    site.reconfigure_proxies()  # The new runners execute the released agents.
+    shell(site.first, f"{APPLY} n2")
+    assert running_versions(site.first) == {LATEST.version, __version__}
+    site.reconfigure_proxies()
+    shell(site.first, APPLY)
+    assert running_versions(site.first) == {LATEST.version}
+
+
 @pytest.fixture(scope="module")
 def site(released_site, request):
-    """Upgrade all members, take n2 back, upgrade it again, and finalize.
-
-    With `--long`, all members go back.
-    """
+    """Upgrade all members and finalize; outside the merge gate, go back once first."""
     site, first, second = released_site, *released_site.members[:2]
-    is_long = request.config.getoption("--long")
-    returning = site.members if is_long else [second]
     with without_harm(site):
-        site.install(site.members, "new.deb")
-        site.reconfigure_proxies()  # The released runners execute the new agents.
-        shell(first, "clusterctl cluster upgrade apply --pause 1s")
-        assert guard_units(site.members) == {"clusterd-guard.service"}
-
-        site.install(returning, "old.deb")
-        site.reconfigure_proxies()  # The new runners execute the released agents.
-        shell(first, "clusterctl cluster upgrade apply n2 --pause 1s")
-        assert running_versions(first) == {LATEST.version, __version__}
-        site.reconfigure_proxies()
-        if is_long:
-            shell(first, "clusterctl cluster upgrade apply --pause 1s")
-            assert running_versions(first) == {LATEST.version}
-        assert guard_units(returning) == {"clusterd.service"}
-        on_all(returning, "! systemctl is-active clusterd-guard")
-
-        site.install(returning, "new.deb", n2="portable.deb")  # With another Python.
+        if not request.config.getoption("--gate"):
+            upgrade_and_go_back(site)
+        site.install(site.members, "new.deb", n2="portable.deb")  # With another Python.
         assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
-        site.reconfigure_proxies()
-        shell(first, "clusterctl cluster upgrade apply --pause 1s")
+        site.reconfigure_proxies()  # The released runners execute the new agents.
+        shell(first, APPLY)
         shell(first, "clusterctl cluster upgrade finalize --yes --wait")
         site.reconfigure_proxies()
     return site
@@ -262,15 +257,8 @@ def test_upgrade_ends_finalized_with_the_new_build_in_every_process(site):
     assert "finalized" in shell(site.first, "clusterctl history")
     limits = on_all(site.members, "systemctl show -P TasksMax clusterd")
     assert set(limits) == {"infinity\n"}
-
-
-def test_upgrade_moves_the_guard_to_its_own_unit(site):
     assert guard_units(site.members) == {"clusterd-guard.service"}
-
-
-def test_upgrade_applies_the_option_for_the_self_reset(site):
     script = "cat /proc/$(systemctl show -P MainPID clusterd)/cmdline"
-
     assert all("--self-reset" in each for each in on_all(site.members, script))
 
 
@@ -289,6 +277,7 @@ def test_package_contains_the_pages_that_hints_name(site):
     shell(site.first, f"cd /usr/share/doc/clusterd; ls {' '.join(pages)}")
 
 
+@pytest.mark.variation
 def test_reload_applies_the_options_of_the_unit_or_refuses_them(site):
     host = site.members[2]
     host.path(DROP_IN).parent.mkdir(exist_ok=True)
@@ -333,6 +322,7 @@ def address_holder(site):
     return holder
 
 
+@pytest.mark.variation
 def test_needrestart_defers_the_daemon_after_a_library_update(site):
     host = address_holder(site)
     with without_harm(site):
@@ -347,6 +337,7 @@ def test_needrestart_defers_the_daemon_after_a_library_update(site):
         assert daemon_pid(host) == before
 
 
+@pytest.mark.variation
 def test_routine_commands_leave_the_daemon_and_the_resources_alone(site):
     host = address_holder(site)
     with without_harm(site):
@@ -383,6 +374,7 @@ def installed_spare(released_site):
     return host
 
 
+@pytest.mark.variation
 def test_package_is_configured_although_its_unit_is_masked_or_fails(released_site):
     host = released_site.spare
 
@@ -401,6 +393,7 @@ def test_package_is_configured_although_its_unit_is_masked_or_fails(released_sit
     assert "clusterd is running" in shell(host, "clusterd install")
 
 
+@pytest.mark.variation
 def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(installed_spare):
     host = installed_spare
     host.path(DROP_IN).parent.mkdir(exist_ok=True)
@@ -413,6 +406,7 @@ def test_daemon_does_not_start_on_a_kernel_that_cannot_run_agents(installed_spar
     wait_until("the reason", lambda: "needs Linux 5.4" in shell(host, journal))
 
 
+@pytest.mark.variation
 def test_install_warns_of_what_the_host_lacks(installed_spare):
     host = installed_spare
     install = "clusterd install --no-start --web"
@@ -426,6 +420,7 @@ def test_install_warns_of_what_the_host_lacks(installed_spare):
     assert "`chmod -R a+rX /usr/lib/clusterd`" in shell(host, install)
 
 
+@pytest.mark.variation
 def test_agents_work_until_an_interrupted_upgrade_is_completed(released_site):
     host = released_site.spare
     failing = "head -c 2000000 /lab/new.deb >/srv/part.deb; ! dpkg -i /srv/part.deb"

@@ -214,7 +214,7 @@ def packages_with_python(directory, version):
 @pytest.mark.long
 def test_upgrade_to_another_python_loses_no_request(tmp_path_factory):
     new = tmp_path_factory.mktemp
-    older = packages_with_python(new("source"), "3.13")  # As in version 0.5.0.
+    older = packages_with_python(new("source"), "3.13")
     # The version of the later build sorts higher.
     newer = packages_with_python(new("source"), MINOR_VERSION)
 

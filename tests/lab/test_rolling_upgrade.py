@@ -1,8 +1,4 @@
-"""Upgrade three nodes from the release under traffic, go back, upgrade and finalize.
-
-The steps are those of docs/howto/upgrade.md for 0.1.0. test_upgrade_apply.py covers
-upgrades between later builds.
-"""
+"""Fail over under traffic while some processes still run the latest release."""
 
 import contextlib
 import json
@@ -24,7 +20,7 @@ from scripts.lab.cluster import DAEMON
 from scripts.lab.topology import VIP, lab
 from scripts.lab.traffic import Traffic
 from tests.compat.log_format import entry_violations, snapshot_violations
-from tests.compat.release import FIRST, ROOT, released_tree
+from tests.compat.release import LATEST, ROOT, released_tree
 from tests.lab import beacon
 from tests.lab.installation import MixedCluster
 from tests.lab.upgrade_server import PORT, REQUEST_TIMEOUT, SERVER
@@ -32,8 +28,6 @@ from tests.lab.upgrade_server import PORT, REQUEST_TIMEOUT, SERVER
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 TIMEOUT = 60.0
-# An old runner reports no release evidence, so after `finalize` a failover waits for
-# the stop timeouts of these processes.
 CONFIGURATION = """\
 defaults: {{stickiness: 100}}
 resources:
@@ -43,11 +37,9 @@ resources:
   web:
     agent: clusterd:Process
     params: {{command: /usr/bin/python3 -S /srv/server.py, settle: 50ms}}
-    operations: {{stop: {{timeout: 3s}}}}
   beacon:
     agent: clusterd:Process
     params: {{command: {beacon}, settle: 50ms}}
-    operations: {{stop: {{timeout: 3s}}}}
 groups:
   service: {{members: [vip, web, beacon]}}
 """
@@ -153,7 +145,7 @@ def _guard_and_runner(node):
     return {int(each.stdout) for each in found if each.stdout}
 
 
-def _format_1_violations(node, directory):
+def _format_violations(node, directory):
     """Validate the log on a node's disk against the schema of the release."""
     for file in (node.disk / "lib").glob("log.db*"):  # The daemon locks the original.
         shutil.copy(file, directory)
@@ -164,9 +156,9 @@ def _format_1_violations(node, directory):
     for (row,) in entries:
         entry = raft.entry_from_bytes(row)
         if entry.kind is EntryKind.NORMAL and entry.data:
-            yield from entry_violations(FIRST, entry.data)
+            yield from entry_violations(entry.data)
     for (row,) in snapshots:
-        yield from snapshot_violations(FIRST, raft.snapshot_from_bytes(row).data)
+        yield from snapshot_violations(raft.snapshot_from_bytes(row).data)
 
 
 def _apply(cluster, node, comment):
@@ -179,7 +171,7 @@ def _apply(cluster, node, comment):
 @pytest.fixture
 def operator():
     """Run the release on three nodes; in the end, check for double activity."""
-    tree = released_tree()
+    tree = released_tree(LATEST)
     with lab() as built, contextlib.ExitStack() as cleanup:
         cluster = MixedCluster(built, tree)
         cleanup.callback(_print_logs, cluster)
@@ -207,66 +199,37 @@ def _print_logs(cluster):
         print(f"--- {node.name}\n{cluster.log_of(node).read_text()}")  # noqa: T201
 
 
-def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
-    cluster, release = operator.cluster, released_tree()
-    first, second, last = operator.coordinator_last()
+def test_failover_works_at_each_stage_of_an_upgrade(operator, tmp_path):
+    cluster = operator.cluster
+    first, second, last = nodes = operator.coordinator_last()
     operator.move(first)
 
-    # Two upgraded nodes and a released coordinator.
+    # An upgraded holder and a released coordinator.
     with operator.undisturbed():
         operator.install(first, ROOT)
-        operator.install(second, ROOT)
-        assert operator.upgrade_status(first) == (10, False, [last.name])
+        operator.apply(first, first.name)
+        assert operator.upgrade_status(first)[:2] == (10, False)
         assert "E-VERSIONS" in operator.finalize(first).stderr
-        refusal = operator.apply(first, check=False).stderr
-        assert f"the daemon on {last.name} is too old" in refusal
     operator.fail_over()
 
-    # All upgraded. A new coordinator, guard and runner write the format 1 log.
+    # New daemons write the released format, and the holder has the released guard.
     with operator.undisturbed():
+        operator.install(second, ROOT)
         operator.install(last, ROOT)
-        old = _guard_and_runner(first)
-        operator.apply(last, first.name)
-        assert len(_guard_and_runner(first) - old) == 2
         _apply(cluster, first, "applied by the new version")
-    operator.move(first)
-    assert list(_format_1_violations(first, tmp_path)) == []
-
-    # Back to the release, which now drives a new guard and runner on one node.
-    with operator.undisturbed():
-        for node in operator.coordinator_last():
-            operator.install(node, release)
-    assert {each["version"] for each in cluster.request("upgrade")["nodes"]} == {
-        "0.1.0"
-    }
     operator.move(second)
+    operator.fail_over()
+    assert list(_format_violations(first, tmp_path)) == []
 
+    # The released guard and runner outlast the finalizing.
+    operator.move(last)
     with operator.undisturbed():
-        for node in operator.coordinator_last():
-            operator.install(node, ROOT)
-        assert operator.upgrade_status(last) == (10, False, [])
-        assert cluster.request("state")["format"] == 1
         assert clusterd.__version__ in operator.finalize(last).stdout
-        # Two nodes still have the release's guard and runner.
         assert operator.upgrade_status(last) == (10, True, [])
         assert cluster.request("state")["format"] == FORMAT
     operator.fail_over()
 
-
-@pytest.mark.parametrize("is_finalized_first", [False, True])
-def test_released_guard_and_runner_are_replaced_under_running_resources(
-    operator, is_finalized_first
-):
-    first, *_ = nodes = operator.coordinator_last()
-    operator.move(first)
-
     with operator.undisturbed():
-        for node in nodes:
-            operator.install(node, ROOT)
-        if is_finalized_first:
-            assert operator.finalize(first).returncode == 0
         operator.apply(first)
-        assert operator.finalize(first).returncode == 0
-        builds = operator.cluster.request("builds")["nodes"]
-        assert [stale_processes(each) for each in builds] == [[], [], []]
-    operator.fail_over()
+        builds = cluster.request("builds")["nodes"]
+        assert [stale_processes(each) for each in builds] == [[] for _ in nodes]

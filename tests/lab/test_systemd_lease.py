@@ -369,16 +369,6 @@ def test_mount_unit_is_blocked_after_its_stop(host):
     assert_blocked(host, unit)
 
 
-def test_block_works_as_the_released_guard_sets_it(host):
-    """That guard only renames the file; it keeps running during an upgrade."""
-    act(host, "sliced", "start")
-    rename = "mv clusterd-starts-it clusterd-called-off-its-start"
-    host.run("sh", "-c", f"cd /run/systemd/system/sliced.service.d && {rename}")
-    host.run("systemctl", "kill", "sliced")
-
-    assert_blocked(host, "sliced")
-
-
 def test_api_service_monitor_puts_its_unit_under_the_lease(host):
     host.add({"served.service": DAEMON})
     host.run("systemctl", "start", "served")

@@ -5,16 +5,13 @@ must work afterwards.
 """
 
 import time
-from dataclasses import replace
 
 import pytest
-import yaml
 
 from clusterd import __version__
-from scripts.lab.cluster import ROOT
-from tests.compat.release import FOURTH, LATEST, released_package, released_tree
+from tests.compat.release import LATEST, released_package
 from tests.lab.databases import faults
-from tests.lab.databases.kinds import EXAMPLE, KINDS
+from tests.lab.databases.kinds import KINDS
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.site import running_site
 from tests.lab.debian import can_install_packages, clusterd_package
@@ -44,11 +41,11 @@ def package(tmp_path_factory):
     return clusterd_package(tmp_path_factory.mktemp("package"))
 
 
-def upgrade_after_going_back(rack, release, package):
+def upgrade_after_going_back(rack, package):
     """Upgrade all hosts, take them back to the release, upgrade again and finalize."""
     for version, file in (
         (__version__, package),
-        (release.version, released_package(release)),
+        (LATEST.version, released_package(LATEST)),
         (__version__, package),
     ):
         upgrade(rack, file)
@@ -56,7 +53,7 @@ def upgrade_after_going_back(rack, release, package):
     shell(rack.hosts[0], FINALIZE)
 
 
-def upgrade_database(site, release, package):
+def upgrade_database(site, package):
     """Check that the upgrade keeps the servers and their replication sessions."""
     primary = site.primary()
 
@@ -66,7 +63,7 @@ def upgrade_database(site, release, package):
 
     before = processes()
 
-    upgrade_after_going_back(site.hosts.rack, release, package)
+    upgrade_after_going_back(site.hosts.rack, package)
 
     site.await_whole()
     print(f"upgrade: {(result := site.result())}")  # noqa: T201
@@ -88,20 +85,7 @@ def replace_primary(site):
 def test_postgresql_keeps_its_sessions_and_then_rejoins_a_primary(package, tmp_path):
     kind = KINDS["postgresql"]
     with running_site(tmp_path, kind, Clusterd(), released_package(LATEST)) as site:
-        upgrade_database(site, LATEST, package)
-        replace_primary(site)
-
-
-@pytest.mark.databases
-def test_pgsqlms_example_of_0_4_0_is_upgraded_to_the_current_one(package, tmp_path):
-    example = released_tree(FOURTH) / EXAMPLE.relative_to(ROOT)
-    kind = replace(KINDS["pgsqlms"], configuration=yaml.safe_load(example.read_text()))
-    with running_site(tmp_path, kind, Clusterd(), released_package(FOURTH)) as site:
-        upgrade_database(site, FOURTH, package)
-
-        # The example's `bindir` restarts the servers.
-        shell(site.primary(), f"clusterctl config apply {EXAMPLE} --yes --wait")
-        site.await_whole()
+        upgrade_database(site, package)
         replace_primary(site)
 
 
@@ -123,7 +107,7 @@ def test_pair_loses_no_request_and_then_outlasts_a_node(
         proxy = shell(holder, "pgrep -ox haproxy")
 
         with pair.lossless("upgrade and going back"):
-            upgrade_after_going_back(pair.rack, LATEST, package)
+            upgrade_after_going_back(pair.rack, package)
             assert pair.restore() == (holder, idle)
         with pair.lossless("power cut of the idle node", may_fence=[idle.name]):
             idle.power_off()

@@ -1,9 +1,8 @@
-"""Dry runs against real daemons: the current one and those of the releases."""
+"""Dry runs against real daemons: the current one and that of the latest release."""
 
 import pytest
 
-from clusterd.state.formats import FORMAT_3
-from tests.compat.release import each_release, released_tree
+from tests.compat.release import LATEST, released_tree
 from tests.fakes.console import console
 from tests.process.local_daemon import LocalDaemon, machines
 
@@ -73,9 +72,9 @@ def test_dry_runs_are_checked_by_the_daemon_and_change_nothing():
         assert len(second.status()["nodes"]) == 2
 
 
-@each_release
-def test_dry_runs_change_nothing_on_a_released_daemon(release):
-    tree = released_tree(release)
+@pytest.mark.variation
+def test_dry_runs_change_nothing_on_a_released_daemon():
+    tree = released_tree(LATEST)
 
     class ReleasedDaemon(LocalDaemon):
         def __init__(self, directory, name):
@@ -86,4 +85,4 @@ def test_dry_runs_change_nothing_on_a_released_daemon(release):
         destroy = dry_run_changes(node)["cluster destroy"]
 
     assert destroy.code == 10
-    assert ("too old to check" in destroy.stderr) == (release.format < FORMAT_3)
+    assert "too old to check" not in destroy.stderr

@@ -80,23 +80,6 @@ def test_request_of_a_new_member_waits_for_a_lagging_receiver():
     run(scenario)
 
 
-def test_older_daemon_is_identified_by_its_heartbeats():
-    """It does not state its Raft ID when it calls."""
-
-    async def scenario():
-        member, old = Endpoint(N1), Endpoint(N2, raft_id=0)
-        member.standings[0] = Standing.UNKNOWN
-        async with meshed(member, old):
-            old.network.send_link(N1, RENEW)
-            assert await old.network.request(N1, b"question", 5.0)
-
-            member.standings[2] = Standing.REMOVED
-            with pytest.raises(PeerUnreachableError, match="Raft ID 2"):
-                await old.network.request(N1, b"question", 5.0)
-
-    run(scenario)
-
-
 def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
     async def scenario():
         member = Endpoint(N1)

@@ -13,9 +13,7 @@ from typing import TypeVar, cast
 
 import pytest
 
-from clusterd.config.loader import load
 from clusterd.daemon.engine.planner_client import PlannerClient, PlannerError
-from clusterd.host.planner_frames import LoadRequest
 from clusterd.host.storage.transition_store import TransitionStore, transition_digest
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
@@ -94,20 +92,6 @@ def test_planner_result_equals_an_in_process_plan() -> None:
 
     assert transition == plan(STATE)
     assert {each.kind for each in transition.actions} >= {ActionKind.PROBE}
-
-
-def test_planner_load_for_an_older_daemon_equals_an_in_process_load() -> None:
-    text = "resources:\n  vip: {agent: clusterd:Dummy, agnet: x}\n  db: {agent: a:B}\n"
-
-    async def work(client: PlannerClient) -> tuple[object, Transition]:
-        request = LoadRequest(number=0, text=text, file="site.yaml")
-        return await client._request(request), await client.plan(STATE)
-
-    loaded, transition = _with_planner(work)
-
-    assert loaded == load(text, file="site.yaml", metadata=None)
-    assert loaded.diagnostics
-    assert transition == plan(STATE)
 
 
 def test_planner_of_another_build_forks_no_worker(monkeypatch) -> None:

@@ -4,7 +4,6 @@ import contextlib
 import os
 import signal
 import subprocess
-import sys
 from secrets import token_hex
 
 import pytest
@@ -21,7 +20,6 @@ from clusterd.ocf.process import identify, is_of_another_node
 from clusterd.runner.evidence.processes import AdoptionError, ProcessFinder
 from clusterd.runner.usage import measure
 from scripts.lab.waiting import wait_until
-from tests.compat.release import RELEASES, released_tree
 
 pytestmark = [
     pytest.mark.process,
@@ -175,18 +173,3 @@ def test_agent_recognizes_only_the_marker_of_another_node(node, marker):
     call = Call("stop", {"CLUSTERD_NODE_ID": node.timer_slacks.node_id})
     with service(node, NAME + marker) as pid:
         assert is_of_another_node(call, identify(pid)) == (marker == OTHER_NODE)
-
-
-@pytest.mark.parametrize("script", [NAME + NODE, SLACK], ids=["markers", "slack"])
-def test_guard_without_node_ids_kills_the_processes_of_a_newer_runner(
-    node, tmp_path, script
-):
-    (release,) = (each for each in RELEASES if each.version == "0.4.0")
-    guard = (
-        "import pathlib, sys; from clusterd.host.killing import *\n"
-        "kill_pass([sys.argv[1]], None, OwnedObjects(pathlib.Path(sys.argv[2])))"
-    )
-    command = [sys.executable, "-c", guard, WEB, tmp_path / "notes"]
-    with service(node, script) as pid:
-        assert subprocess.call(command, cwd=released_tree(release)) == 0
-        await_end(pid)

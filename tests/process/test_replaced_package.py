@@ -9,7 +9,7 @@ import pytest
 
 import clusterd
 from clusterd.api.client import ApiError, LocalClient
-from tests.compat.release import FIFTH, released_tree
+from tests.compat.release import LATEST, released_tree
 from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = [pytest.mark.process, pytest.mark.variation]
@@ -18,7 +18,7 @@ CURRENT = Path(clusterd.__file__).parent
 
 
 def released_build(_):
-    return released_tree(FIFTH) / "clusterd"
+    return released_tree(LATEST) / "clusterd"
 
 
 def other_current_build(directory):
@@ -35,6 +35,7 @@ def _refuses_workers(node):
     return False
 
 
+@pytest.mark.variation_except("released_build")
 @pytest.mark.parametrize("old_build", [released_build, other_current_build])
 def test_upgrade_needs_no_request_worker_of_the_old_daemon(old_build, tmp_path):
     installed = tmp_path / "clusterd"

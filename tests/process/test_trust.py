@@ -17,7 +17,6 @@ from clusterd.net import tls
 from clusterd.net.certificate_checks import is_trusted
 from clusterd.net.certificate_files import load_ca, load_credentials, save_credentials
 from clusterd.state.local.local_view import REJOIN_HINT
-from tests.compat.release import released_tree
 from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process
@@ -314,44 +313,3 @@ def test_conversion_that_broke_off_is_finished_with_a_token(tmp_path):
 
         _wait_online(voter, node)
         assert not _has_ca_key(node)
-
-
-@pytest.mark.long
-def test_witness_keeps_the_key_beside_0_1_0_and_deletes_it_at_finalization(monkeypatch):
-    release = released_tree()
-    with monkeypatch.context() as patch:
-        patch.chdir(release)  # `python -m clusterd` imports from the working directory.
-        with machines("n1", "w", "late") as (voter, witness, late):
-            _install_worker(voter)
-            voter.bootstrap()
-            patch.undo()
-            late.stop()
-            late.start()  # From here on, a daemon that starts is of this version.
-            for node in (witness, late):
-                args = {"name": node.name, "address": node.address, "witness": True}
-                _ask(node, "cluster-join", token=voter.token(), **args)
-                _wait_online(voter, node)
-            assert _ask(voter, "version")["version"] == "0.1.0"
-            _ask(voter, "secret-set", name="worker", value="x")
-            assert voter.apply(CLONE).returncode == 0
-            assert (_secrets(witness), _secrets(late)) == (["worker"], [])
-            _ask(voter, "rotate-keys")
-            voter.stop()
-            voter.start()
-            _wait_online(voter, witness, late)
-            _ask(voter, "rotate-keys")
-            assert all(map(_has_ca_key, (witness, late)))
-            with pytest.raises(ApiError, match="finalized"):
-                _ask(voter, "cluster-token", kind="remote")
-            witness.stop()
-            witness.start()
-            _wait_online(voter, witness, late)
-
-            _ask(voter, "upgrade-finalize")
-
-            voter.wait("the keys", lambda: not any(map(_has_ca_key, (witness, late))))
-            assert _secrets(witness) == []
-            _ask(voter, "rotate-keys")
-            _wait_online(voter, witness, late)
-            assert _uses_only_ca_of(witness, voter)
-            assert not _has_ca_key(witness)

@@ -40,15 +40,6 @@ def test_report_of_a_node_is_bounded_and_limited_to_what_it_was_asked(served):
     assert row["columns"]["c0"] == "x" * 77 + "..."
 
 
-def test_older_node_gets_a_note(served):
-    served.backend.agent_reports = lambda *_: AGENT_REPORTS.unsupported()
-
-    row = vip_row(served)
-
-    assert (row["state"], row["columns"]) == ("started", {})
-    assert row["note"].endswith("its clusterd version cannot ask agents for reports")
-
-
 def test_no_node_is_asked_about_an_agent_without_a_report(served):
     del served.backend.agents
     served.backend.agent_reports = lambda *_: AGENT_REPORTS.unsupported()

@@ -1,12 +1,11 @@
-"""Agents and parameters that a member of format 5 would lack, refuse or ignore."""
+"""Agents and parameters that an older member would lack, refuse or ignore."""
 
 from dataclasses import replace
 
 import pytest
 
-from clusterd.api.config_checks import new_agent_features
 from clusterd.state.formats import FORMAT_5
-from tests.compat.release import FIFTH
+from tests.compat.release import LATEST
 from tests.compat.surface import shipped_agents
 from tests.fakes.lbaas import Lbaas
 
@@ -35,15 +34,17 @@ def test_new_parameter_is_refused_until_the_upgrade_is_finalized(agent, old, new
     assert f"`{name}` needs a finalized upgrade" in error
 
 
-def test_each_agent_and_parameter_that_format_5_lacks_is_known():
-    released = FIFTH.fixture("surface")
-    for subject, names, _ in shipped_agents():
-        kind, _, agent = subject.partition(" ")
-        if kind != "agent":
-            continue
-        parameters = dict.fromkeys((e for e in names if " " not in e), "")
-        expected = [f"clusterd:{agent}"]
-        if subject in released:
-            expected = sorted(parameters.keys() - released[subject]["has"])
+def test_latest_release_has_each_agent_and_parameter():
+    """A new one must be refused until `finalize`, as by `new_agent_features`."""
+    released = LATEST.fixture("surface")
 
-        assert new_agent_features(agent, parameters) == expected
+    new = [
+        f"{subject}: {name}"
+        for subject, names, _ in shipped_agents()
+        for name in names
+        if subject.startswith("agent ")
+        and " " not in name
+        and name not in released[subject]["has"]
+    ]
+
+    assert new == []

@@ -15,7 +15,7 @@ from clusterd.installer.manifest import MANIFEST
 from clusterd.installer.system_files import PACKAGE_PREFIX
 from clusterd.installer.uninstall import uninstall
 from scripts.packages.payload import package_version
-from tests.compat.release import released_tree
+from tests.compat.release import RELEASES
 
 ROOT = Path(__file__).resolve().parents[3]
 UNITS = "etc/systemd/system"
@@ -122,7 +122,7 @@ def test_edited_unit_is_kept_until_forced_and_then_saved(machine: Machine) -> No
 
 def install_by_hand(machine: Machine) -> None:
     """Follow the instructions of version 0.1.0."""
-    shutil.copytree(released_tree() / "packaging/systemd", machine.root / UNITS)
+    shutil.copytree(RELEASES[0].fixtures / "systemd", machine.root / UNITS)
     (machine.root / "usr/bin").mkdir(parents=True)
     (machine.root / "usr/bin/clusterd").symlink_to("/opt/clusterd/bin/clusterd")
 

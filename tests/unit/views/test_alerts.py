@@ -259,7 +259,7 @@ def test_stopped_or_filtered_alert_sends_no_problem(setting: str) -> None:
     assert cluster.run() == []
 
 
-def test_sender_may_be_in_standby_but_not_of_an_old_version() -> None:
+def test_sender_may_be_in_standby() -> None:
     backend = Cluster().backend
     for name in NODES:
         set_hold(backend, HoldKind.STANDBY, name)
@@ -267,8 +267,6 @@ def test_sender_may_be_in_standby_but_not_of_an_old_version() -> None:
     (alert,) = configured_alerts(state.configuration)
 
     assert sender(state, alert) == "n1"
-    old = state.with_member(replace(state.members[0], version="0.4.0"))
-    assert sender(replace(old, format=4), alert) == "n2"
 
 
 @pytest.mark.parametrize("log_format", [4, 5])

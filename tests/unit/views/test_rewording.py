@@ -22,7 +22,7 @@ from clusterd.state.formats import FORMAT_2, FORMAT_3
 from clusterd.tools.alert_targets import alert_environment
 from clusterd.views import failures, problem_document, problems
 from clusterd.views.incidents import entry_concerns, incidents
-from clusterd.views.legacy_text import entry_operation, entry_subjects, problem_kind
+from clusterd.views.legacy_text import entry_operation, entry_subjects
 from clusterd.views.status import history_since, status_document
 from clusterd.web.dashboard.pages import _with_links
 from clusterd.web.dashboard.templating import split_commands
@@ -193,20 +193,6 @@ def test_entries_of_format_2_give_the_same_fields_as_those_of_format_3():
     assert failures.failed_starts(old.state()).keys() == {"data"}
 
 
-def test_documents_of_an_older_daemon_give_the_same_outcomes():
-    backend = troubled()
-    status, entries = status_of(backend), history_of(backend)
-    old_status = status | {"problems": [without(e, "kind") for e in status["problems"]]}
-    old_entries = [without(each, "operation", "subjects") for each in entries]
-
-    assert buttons(old_status) == buttons(status)
-    assert history_outcomes(old_entries) == history_outcomes(entries)
-
-
-def without(document, *keys):
-    return {key: value for key, value in document.items() if key not in keys}
-
-
 @pytest.mark.parametrize(
     ("kind", "text", "operation", "subjects"),
     [
@@ -222,24 +208,6 @@ def test_released_history_wordings_are_read(kind, text, operation, subjects):
     entry = {"kind": kind, "text": text}
 
     assert (entry_operation(entry), entry_subjects(entry)) == (operation, subjects)
-
-
-@pytest.mark.parametrize(
-    ("text", "hint", "kind"),
-    [
-        ("rollout of a halted; old parameters: a:1 on n2", "", "rollout-halted"),
-        ("rollout of a is not finished; old parameters: a:1", "", "rollout-unfinished"),
-        ("pool a/b has failing members", "clusterctl lb show a", "pool-degraded"),
-        ("a failed", "clusterctl cleanup a", "resource-failed"),
-        ("a stopped", "clusterctl explain a", None),
-    ],
-)
-def test_released_problem_wordings_are_read(text, hint, kind):
-    problem = {"what": "a", "text": text, "next": hint}
-    waited = WaitResult({"problems": [problem]}, [], 0.0, with_earlier_halts=True)
-
-    assert problem_kind(problem) == kind
-    assert waited.exit_code == (kind == "rollout-halted")
 
 
 @pytest.mark.parametrize("prose", [", or: ", ", then ", ", otherwise ", "; else "])

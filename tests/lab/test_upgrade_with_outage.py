@@ -1,7 +1,4 @@
-"""Upgrade the Debian packages of every release, under traffic.
-
-0.1.0 had no package; `test_rolling_upgrade.py` upgrades its source.
-"""
+"""Follow docs/howto/upgrade-from-old-versions.md, from a release before the latest."""
 
 import pytest
 
@@ -31,7 +28,6 @@ resources:
 groups:
   web: {{members: [ip, page]}}
 """
-ONE_MORE = CONFIGURATION.replace("groups:", '  new: {agent: "clusterd:Dummy"}\ngroups:')
 
 
 @pytest.fixture(scope="module")
@@ -39,34 +35,30 @@ def package(tmp_path_factory):
     return clusterd_package(tmp_path_factory.mktemp("package"))
 
 
-@pytest.mark.parametrize("release", RELEASES[1:], ids=lambda each: each.version)
-def test_upgrade_restarts_nothing_and_the_failover_works(release, package, tmp_path):
+def test_stopped_cluster_starts_on_its_data_and_fails_over(package, tmp_path):
     def prepare(rack):
-        use_package(rack, released_package(release))
+        use_package(rack, released_package(RELEASES[-2]))
         (rack.shared / "next.deb").write_bytes(package.read_bytes())
-        (rack.shared / "first.yaml").write_text(CONFIGURATION)
-        (rack.shared / "second.yaml").write_text(ONE_MORE)
+        (rack.shared / "cluster.yaml").write_text(CONFIGURATION)
 
     with debian_cluster(tmp_path, prepare=prepare) as cluster:
         first = cluster.rack.hosts[0]
         form_cluster(cluster)
-        shell(first, "clusterctl config apply /lab/first.yaml --yes --wait")
-        cluster.begin_measurement()
-        holder = cluster.holder()
-        server = shell(holder, f"pgrep -xf '{SERVER}'")
+        shell(first, "clusterctl config apply /lab/cluster.yaml --yes --wait")
 
+        shell(first, "clusterctl cluster stop --yes --wait")
+        cluster.on_all("systemctl stop clusterd")
         cluster.on_all("apt-get install --yes /lab/next.deb")
-        # The released daemons now call the new agents, and then start a new planner.
-        shell(first, "clusterctl config apply /lab/second.yaml --yes --wait")
-        cluster.on_all("pkill -f 'm clusterd[.]planner' || true")
-        shell(first, "systemctl reload clusterd")  # As the version notes say.
-        shell(first, "clusterctl cluster upgrade apply --pause 1s")
+        cluster.on_all("systemctl start clusterd")
+        for host in cluster.rack.hosts:
+            shell(first, f"clusterctl wait {host.name} --for online")
         shell(first, "clusterctl cluster upgrade finalize --yes --wait")
+        shell(first, "clusterctl cluster start --yes --wait")
 
         assert running_versions(first) == {__version__}
-        assert cluster.end_measurement(f"upgrade from {release.version}") == 0
-        assert shell(holder, f"pgrep -xf '{SERVER}'") == server
-
+        shell(first, "clusterctl cluster upgrade")
+        cluster.begin_measurement()
+        holder = cluster.holder()
         cluster.power_off(holder)
         cluster.end_measurement("power cut")
         assert cluster.holder() is not holder

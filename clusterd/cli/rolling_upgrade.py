@@ -16,7 +16,12 @@ from clusterd.cli.session import Session
 from clusterd.cli.waiting import WaitResult, wait_goal, wait_settled
 from clusterd.safety.timing import parse_timing
 from clusterd.state.documents import StatusDocument
-from clusterd.state.local.builds import BuildsDocument, stale_processes
+from clusterd.state.local.builds import (
+    TOO_OLD_HINT,
+    BuildsDocument,
+    stale_processes,
+    too_old_reason,
+)
 from clusterd.state.name_lists import abbreviate
 
 GATE_TIMEOUT = 60.0
@@ -85,9 +90,6 @@ def require_ready(
     if "full_members" in status:
         text = "a remote member cannot upgrade the cluster"
         raise api_error("E-REMOTE", text, "run the command on a full member")
-    if manual := [each["name"] for each in builds if each["manual"]]:
-        manual.sort(key=lambda name: name == status["coordinator"])
-        raise manual_reload_error(abbreviate(manual))
     if not status["quorum"]["has"]:
         text = "the cluster has no quorum; nothing was changed"
         raise api_error("E-NO-QUORUM", text, "clusterctl status", Exit.NOT_SAFE)
@@ -97,16 +99,11 @@ def require_ready(
         raise api_error("E-NOT-SAFE", text, hint, Exit.NOT_SAFE)
 
 
-def manual_reload_error(nodes: str) -> ApiError:
-    """Return the error for daemons that cannot be reloaded over the API."""
-    return api_error(
-        "E-VERSIONS",
-        f"the daemon on {nodes} is too old to be reloaded by this command; nothing was"
-        " changed",
-        "on each such node, the coordinator last: install the new build and run"
-        " `systemctl reload clusterd`; then repeat this command",
-        Exit.NOT_SAFE,
-    )
+def require_upgradable(builds: Sequence[BuildsDocument]) -> None:
+    """Raise ApiError if a process is too old to run beside those of this version."""
+    if reason := too_old_reason(builds):
+        text = f"{reason}; nothing was changed"
+        raise api_error("E-VERSIONS", text, TOO_OLD_HINT, Exit.NOT_SAFE)
 
 
 def _unfit(builds: Sequence[BuildsDocument], status: StatusDocument) -> Iterator[str]:

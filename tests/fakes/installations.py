@@ -6,7 +6,7 @@ from clusterd.api.dry_run import stop_if_dry_run
 from clusterd.state.local.builds import PROCESSES, BuildsDocument
 from clusterd.wire.peer_calls import BuildReport, Cause, Failure
 
-OLD, NEW = "0.2.0.post1+gaaaa", "0.2.0.post2+gbbbb"
+OLD, NEW = "0.7.0.post1+gaaaa", "0.7.0.post2+gbbbb"
 
 
 class FakeInstallations:

@@ -30,10 +30,10 @@ from clusterd.cli.reloading import builds_table, fetch_builds, reload_processes
 from clusterd.cli.rolling_upgrade import (
     GATE_TIMEOUT,
     Step,
-    manual_reload_error,
     pass_gate,
     plan_steps,
     require_ready,
+    require_upgradable,
     wait_idle,
     warn_of_short_lease,
 )
@@ -183,9 +183,12 @@ def apply(
       clusterctl cluster upgrade apply node3
       clusterctl cluster upgrade apply --yes --batch 50 --pause 30s
     """
-    before, builds = session.status(), _builds_if_supported(session, nodes)
+    before, builds = session.status(), _builds_if_supported(session, ())
     if builds is None:
-        raise manual_reload_error(before["node"])
+        builds = [unavailable_builds(before["node"], "too old", old="0.1.0")]
+    require_upgradable(builds)  # Also the nodes that are not named.
+    if nodes:
+        builds = _builds_if_supported(session, nodes) or []
     require_ready(builds, before, checks_health=not options["override"])
     steps = plan_steps(builds, before, options["batch"])
     plan = "\n".join(f"reload {each}" for each in steps)

@@ -9,6 +9,12 @@ from clusterd.state.name_lists import abbreviate
 
 PROCESSES = ("daemon", "guard", "runner")
 APPLY_HINT = "clusterctl cluster upgrade apply"
+OLDEST_UPGRADABLE = "0.6.0"
+"""The oldest release whose processes can run beside those of this one."""
+TOO_OLD_HINT = (
+    f"install {OLDEST_UPGRADABLE} on every node and complete that upgrade first, or"
+    " stop the whole cluster; see docs/howto/upgrade-from-old-versions.md"
+)
 NO_QUORUM = "it has no quorum"
 """How a member that knows no leader refuses a request, in every version."""
 
@@ -54,6 +60,23 @@ def stale_processes(node: BuildsDocument) -> list[str]:
     return [e for e in PROCESSES if running.get(e, "") not in ("", installed)]
 
 
+def too_old_reason(nodes: Sequence[BuildsDocument]) -> str:
+    """Return which nodes are too old for a rolling upgrade, or "" if none is."""
+    oldest = _sort_key(OLDEST_UPGRADABLE)
+    names = [
+        each["name"]
+        for each in nodes
+        if each["manual"]
+        or any(_sort_key(build) < oldest for build in each["running"].values() if build)
+    ]
+    if not names:
+        return ""
+    return (
+        f"clusterd on {abbreviate(names)} is too old for a rolling upgrade, which needs"
+        f" {OLDEST_UPGRADABLE} or newer"
+    )
+
+
 def behind_newest(nodes: Sequence[BuildsDocument]) -> tuple[str, list[str]]:
     """Return the newest installed build, and the nodes that have another one."""
     installed = {e["name"]: e["installed"] for e in nodes if e["installed"]}
@@ -77,6 +100,9 @@ def build_checks(nodes: Sequence[BuildsDocument]) -> list[HealthCheckDocument]:
 
 
 def _findings(nodes: Sequence[BuildsDocument]) -> Iterator[tuple[str, str]]:
+    if reason := too_old_reason(nodes):
+        yield reason, TOO_OLD_HINT
+        return
     stale: dict[str, list[str]] = {}
     for each in nodes:
         if processes := ", ".join(stale_processes(each)):
@@ -84,9 +110,6 @@ def _findings(nodes: Sequence[BuildsDocument]) -> Iterator[tuple[str, str]]:
     for processes, names in stale.items():
         text = f"not running the installed build on {abbreviate(names)}: {processes}"
         yield text, APPLY_HINT
-    if manual := [each["name"] for each in nodes if each["manual"]]:
-        text = f"the daemon on {abbreviate(manual)} is too old to report its build"
-        yield text, "install the new build there, then: systemctl reload clusterd"
     newest, others = behind_newest(nodes)
     if others:
         text = f"build {newest} is not installed on {abbreviate(others)}"

@@ -132,15 +132,29 @@ def test_missing_workers_halt_only_after_the_reload(server, fleet, run, is_cured
     assert done.code == (0 if is_cured else 124)
 
 
-def test_released_daemon_is_named_with_the_manual_step(fleet, run):
-    fleet.nodes["n3"] = unavailable_builds("n3", "too old", old="0.1.0")
+@pytest.mark.parametrize("process", ["daemon", "guard", "runner", "unreported"])
+def test_version_before_0_6_0_is_refused_with_the_alternatives(fleet, run, process):
+    if process == "unreported":
+        fleet.nodes["n3"] = unavailable_builds("n3", "too old", old="0.1.0")
+    else:
+        fleet.report("n3")["running"][process] = "0.5.0.post9+gaaaa"
 
-    refused = run(APPLY)
+    for words in ("", "n2", "--override health", "--dry-run"):
+        refused = run(f"{APPLY} {words}")
 
-    assert (refused.code, fleet.reloads) == (7, [])
-    assert "the daemon on n3 is too old" in refused.stderr
-    assert "systemctl reload clusterd" in refused.stderr
-    assert run(f"{APPLY} n2").code == 0
+        assert (refused.code, fleet.reloads) == (7, [])
+        assert "clusterd on n3 is too old for a rolling upgrade" in refused.stderr
+        assert "upgrade-from-old-versions.md" in refused.stderr
+    advice = " ".join(run("cluster upgrade").stdout.split())
+    assert "install 0.6.0 on every node" in advice
+    assert "upgrade apply" not in advice
+
+
+@pytest.mark.parametrize("build", ["0.6.0", "0.6.0.post1+gaaaa", "0.10.0"])
+def test_version_from_0_6_0_on_is_upgraded(fleet, run, build):
+    fleet.report("n3")["running"]["daemon"] = build
+
+    assert run(APPLY).code == 0
 
 
 def test_node_without_the_new_build_is_reported(server, run):

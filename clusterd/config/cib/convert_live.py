@@ -9,6 +9,7 @@ from collections.abc import Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from clusterd.config.cib.convert_databases import report_unsafe_databases
 from clusterd.config.import_report import ImportReport
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.live_clones import anonymous_reason
@@ -53,9 +54,6 @@ _AGENT_SETUP = {
     "drbd": "if drbd.conf names the crm-fence-peer and crm-unfence-peer handlers, put"
     " `PATH=/var/lib/clusterd/tools:$PATH` before each command, so that they find"
     " clusterd's cibadmin",
-    "pgsqlms": "a failover can lose commits even with synchronous replication, unless"
-    " you set `synchronous-replicas` and correct the agent's choice of replica; see"
-    ' "Import a cluster from Pacemaker" in docs/howto/run-pgsqlms.md',
 }
 """What an agent needs besides the imported configuration."""
 
@@ -94,6 +92,7 @@ def adapt(
     adapter = _Adapter(lines, report)
     adapter.report_properties(configuration)
     adapter.report_resources(configuration)
+    report_unsafe_databases(configuration, lines, report)
     resources = tuple(adapter.resource(each) for each in configuration.resources)
     scores = _promotion_scores(configuration)
     nodes = tuple(adapter.node(each, scores) for each in configuration.nodes)

@@ -254,14 +254,6 @@ def test_long_node_name_drbd_and_granted_ticket_ask_for_review() -> None:
     assert "clusterctl ticket grant site" in notes
 
 
-def test_pgsqlms_asks_for_the_settings_that_keep_commits() -> None:
-    server = '<primitive id="p" class="ocf" provider="heartbeat" type="pgsqlms"/>'
-
-    notes = review(resources=f'<master id="db">{server}</master>')
-
-    assert "`p`: a failover can lose commits" in notes
-
-
 @pytest.mark.parametrize(("allowed", "kept"), [("n1", 1), ("n1 n2", 0)])
 def test_drbd_fence_constraint_is_dropped_only_if_it_allows_every_node(
     allowed: str, kept: int

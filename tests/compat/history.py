@@ -116,6 +116,8 @@ class RecordingCluster(FakeBackend):
         if (operation.node, name) in self.crashed:
             self.crashed.remove((operation.node, name))
             return dataclasses.replace(result, code=ExitCode.GENERIC_ERROR)
+        if (name, operation.operation) == ("beacon", "stop"):
+            return dataclasses.replace(result, after_kill=True)
         if name not in ("sql", "cache"):
             return result
         if operation.operation == "start":
@@ -159,10 +161,12 @@ def _operator_commands(wall):
     )
 
 
-def _configure(cluster, text):
+def _configure(cluster, text, **fields):
     loaded = load(text, file="site.yaml", metadata=None)
     assert loaded.configuration is not None, loaded.diagnostics
-    cluster.commit(commands.Configure(text=text, configuration=loaded.configuration))
+    cluster.commit(
+        commands.Configure(text=text, configuration=loaded.configuration, **fields)
+    )
     cluster.settle()
 
 
@@ -345,7 +349,7 @@ def _reboot_by_fencing(cluster):
 
 
 def _record_replication(cluster):
-    """Let the agent of a primary name two synchronous replicas, and then one."""
+    """Let the agent of a primary name two replicas, then one; outdate the other."""
     _configure(cluster, REJOINING)
     cluster.rate("sql", n1=10, n2=5, n3=1, n4=1)
     primary = cluster.replicated.status.promotion_of("sqls").node
@@ -364,6 +368,11 @@ def _record_replication(cluster):
             commands.ReportReplication(node=primary, record=record, wall=cluster.wall)
         )
         assert cluster.replicated.status.replication_of("sqls") == record
+    record = dataclasses.replace(record, revision=3, outdated=replicas[1:])
+    cluster.commit(
+        commands.ReportReplication(node=replicas[1], record=record, wall=cluster.wall)
+    )
+    assert cluster.replicated.status.replication_of("sqls") == record
 
 
 def _owe_notification(cluster):
@@ -429,6 +438,20 @@ def _switch_writer(cluster):
     cluster.commit(commands.ReportProxy(balancer="web", node="n1", report=report))
     assert not cluster.replicated.balancers["web"].switchovers
     _configure(cluster, BALANCED.replace("shop-1", "shop-2"))
+
+
+def _hold_settings(cluster):
+    """Stop and unmanage resources by holds, which outlast another configuration."""
+    text = BALANCED.replace("shop-1", "shop-2")
+    holds = (
+        Hold(kind=HoldKind.STOP, resource="office"),
+        Hold(kind=HoldKind.UNMANAGE, resource="ticketed"),
+    )
+    _configure(cluster, text, set_holds=holds)
+    _configure(cluster, f"{text}# Again.\n")
+    assert "vip" not in {name for _, name in cluster.running}
+    _configure(cluster, text, ended_holds=holds)
+    assert "vip" in {name for _, name in cluster.running}
 
 
 def _format_5_commands(cluster):
@@ -583,6 +606,7 @@ def record_history():
     _override_failed_stop(cluster)
     _switch_writer(cluster)
     _observe_processes(cluster)
+    _hold_settings(cluster)
     _reboot_by_fencing(cluster)
     for command in chain(_format_4_commands(cluster), _format_5_commands(cluster)):
         assert isinstance(cluster.commit(command), Accepted), command

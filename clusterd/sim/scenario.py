@@ -67,6 +67,7 @@ from clusterd.state.formats import (
     FORMAT_3,
     FORMAT_4,
     FORMAT_5,
+    FORMAT_6,
 )
 
 
@@ -406,7 +407,7 @@ def _draw_format(rng: SeededRandom) -> int:
         return FORMAT_2
     if rng.chance(0.06):
         return FORMAT_3
-    return rng.pick((FORMAT_4, FORMAT_5)) if rng.chance(0.08) else FORMAT
+    return rng.pick((FORMAT_4, FORMAT_5, FORMAT_6)) if rng.chance(0.08) else FORMAT
 
 
 def _with_drift(timing: Timing) -> Timing:

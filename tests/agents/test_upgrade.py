@@ -31,7 +31,10 @@ PARAMETERS = {
 def test_released_example_agent_runs_on_the_current_sdk(tmp_path: Path) -> None:
     agent = shutil.copy(released_tree(LATEST) / "examples/agents/Sleeper", tmp_path)
     resource = Resource(
-        agent=Path(agent), directory=tmp_path, extra={"PYTHONPATH": str(ROOT)}
+        agent=Path(agent),
+        directory=tmp_path,
+        parameters={},
+        extra={"PYTHONPATH": str(ROOT)},
     )
 
     outcomes = [resource.run(each) for each in ("start", "monitor", "stop", "monitor")]

@@ -163,6 +163,7 @@ SUBJECTS = {
 
 
 @pytest.mark.sim
+@pytest.mark.variation_except("promotion")
 @pytest.mark.parametrize("subject", SUBJECTS)
 def test_simulated_cluster_keeps_to_the_released_format(subject):
     theme, is_wanted = SUBJECTS[subject]

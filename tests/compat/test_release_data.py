@@ -14,7 +14,7 @@ from scripts.lab.waiting import wait_until
 from tests.compat.one_node import TIMEOUT, booted, current
 from tests.compat.release import LATEST, differences, each_release, released_programs
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation]
 
 SECRET = "not-a-real-secret"  # noqa: S105
 CONFIGURATION = """\

@@ -12,7 +12,7 @@ from scripts.lab.waiting import wait_until
 from tests.compat.one_node import TIMEOUT, booted, current
 from tests.compat.release import LATEST, each_release, released_programs
 
-pytestmark = [pytest.mark.lab, pytest.mark.light]
+pytestmark = [pytest.mark.lab, pytest.mark.light, pytest.mark.variation]
 
 CONFIGURATION = """\
 resources:

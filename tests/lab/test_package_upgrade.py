@@ -1,8 +1,7 @@
 """Upgrade the Debian package of the latest release, then administer the hosts.
 
-One node gets the portable package. Three voters and a remote member serve a declared
-load balancer. All tests share them, and none may cost a request or restart a resource.
-A fifth host is in no cluster.
+Three voters and a remote member serve a declared load balancer. All tests share them,
+and none may cost a request or restart a resource. A fifth host is in no cluster.
 """
 
 import contextlib
@@ -42,9 +41,6 @@ pytestmark = [
     pytest.mark.skipif(
         not can_install_packages() or cgroup2_root() is None,
         reason="needs Debian, systemd and cgroup v2",
-    ),
-    pytest.mark.skipif(
-        not can_build_portable_packages(), reason="needs x86-64, micromamba and rpm"
     ),
 ]
 
@@ -156,7 +152,7 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def packages(tmp_path_factory):
+def packages(tmp_path_factory, request):
     directory = tmp_path_factory.mktemp("packages")
     with ThreadPoolExecutor() as pool:
         new = pool.submit(clusterd_package, directory / "source")
@@ -164,8 +160,11 @@ def packages(tmp_path_factory):
         (directory / "debian").mkdir()
         download_repository(directory / "debian", "needrestart", "haproxy")
         shutil.copy(new.result(), directory / "new.deb")
-    portable = portable_packages(tmp_path_factory.mktemp("portable"))
-    shutil.copy(portable.deb, directory / "portable.deb")
+    if not request.config.getoption("--gate"):
+        if not can_build_portable_packages():
+            pytest.skip("needs x86-64, micromamba and rpm")
+        portable = portable_packages(tmp_path_factory.mktemp("portable"))
+        shutil.copy(portable.deb, directory / "portable.deb")
     shutil.rmtree(directory / "source", ignore_errors=True)
     return directory
 
@@ -235,12 +234,18 @@ def upgrade_and_go_back(site):
 
 @pytest.fixture(scope="module")
 def site(released_site, request):
-    """Upgrade all members and finalize; outside the merge gate, go back once first."""
+    """Upgrade all members and finalize.
+
+    Outside the merge gate, they go back once, and n2 then gets the portable package,
+    which has another Python.
+    """
     site, first, second = released_site, *released_site.members[:2]
     with without_harm(site):
-        if not request.config.getoption("--gate"):
+        if request.config.getoption("--gate"):
+            site.install(site.members, "new.deb")
+        else:
             upgrade_and_go_back(site)
-        site.install(site.members, "new.deb", n2="portable.deb")  # With another Python.
+            site.install(site.members, "new.deb", n2="portable.deb")
         assert shell(second, "/var/lib/clusterd/tools/crm_node -n") == "n2\n"
         site.reconfigure_proxies()  # The released runners execute the new agents.
         shell(first, APPLY)

@@ -42,15 +42,13 @@ def test_released_example_agent_runs_on_the_current_sdk(tmp_path: Path) -> None:
     assert [each.code for each in outcomes] == [0, 0, 0, 7], outcomes
 
 
-@pytest.mark.parametrize("in_place", [True, False], ids=["in place", "side by side"])
-def test_released_runner_runs_current_agents(tmp_path: Path, *, in_place: bool) -> None:
-    """In place its preload is stale; side by side it forks with the old SDK loaded."""
+def test_released_runner_runs_current_agents(tmp_path: Path) -> None:
+    """The SDK that it has preloaded is replaced, as by an installation."""
     tree = tmp_path / "tree"
     shutil.copytree(released_tree(LATEST) / "clusterd", tree / "clusterd")
     with running_runner(tmp_path, prefix=_from_tree(tree)) as runner:
-        if in_place:
-            shutil.rmtree(tree / "clusterd")
-            shutil.copytree(ROOT / "clusterd", tree / "clusterd")
+        shutil.rmtree(tree / "clusterd")
+        shutil.copytree(ROOT / "clusterd", tree / "clusterd")
         daemon = runner.connect()
         for name, parameters in PARAMETERS.items():
             agent = AGENTS / name

@@ -383,14 +383,16 @@ def test_frozen_server_fails(nodes):
 def test_members_without_a_majority_stop_only_if_an_election_would_help(board, nodes):
     first, second, third = nodes
     form(nodes)
-    with firewall(first, "5567 drop"), firewall(second, "5567 drop"):
+    with ExitStack() as stack:
+        for each in nodes:
+            stack.enter_context(firewall(each, "5567 drop"))
         wait("the split", lambda: components(nodes) == {"non-Primary"})
         for each in nodes:
             monitor(each)
         assert {code for code, _ in keep_monitoring(nodes, 15)} == {191}
         assert "cannot reach n2 on TCP port 5567" in monitor(first)[1]
     wait("the merge", lambda: components(nodes) == {"Primary"})
-    assert [monitor(each)[0] for each in nodes] == [8, 8, 8]
+    assert not any(9 in await_monitor(each, 8) for each in nodes)
 
     for each in (second, third):
         crash(each)

@@ -46,6 +46,8 @@ class Site:
             **parameters,
         }
         self.started, self.rows = set(), 0
+        self.trees = {}
+        """The source of another release, for each node that runs its agent."""
 
     def data(self, node):
         return self.directory / f"{node}-data"
@@ -86,12 +88,15 @@ class Site:
     def run(self, node, action, timeout=TIMEOUT, **options):
         (state := self.directory / f"{node}-run").mkdir(exist_ok=True)
         options.setdefault("interval", 2 if action == "monitor" else 0)
+        agents, extra = AGENTS, self.cluster.surroundings(node)
+        if tree := self.trees.get(node):
+            agents, extra = tree / AGENTS.name, extra | {"PYTHONPATH": str(tree)}
         return Resource(
-            agent=AGENTS / "PostgreSQL",
+            agent=agents / "PostgreSQL",
             directory=state,
             parameters={**self.parameters, "datadir": str(self.data(node))},
             instance=self.directory.name,
-            extra=self.cluster.surroundings(node),
+            extra=extra,
         ).run(action, timeout=timeout, **options)
 
     def must(self, node, *actions):

@@ -8,6 +8,7 @@ import subprocess
 import pytest
 
 from tests.agents.postgresql_site import postgresql_site
+from tests.compat.release import LATEST, released_tree
 
 pytestmark = [pytest.mark.variation, pytest.mark.process, pytest.mark.light]
 
@@ -105,6 +106,28 @@ def test_lone_primary_writes_only_if_allowed_and_then_has_no_successor(bindir):
         site.assert_complete()
         site.crash("n1")
         site.must("n2", "promote")
+        site.assert_complete()
+
+
+def test_servers_of_the_latest_release_are_taken_over_one_at_a_time(bindir):
+    with postgresql_site(bindir, "n1 n2") as site:
+        site.trees = dict.fromkeys(site.ports, released_tree(LATEST))
+        site.bootstrap()
+        remembered = f"memory-{site.directory.name}-config-n2"
+
+        del site.trees["n2"]
+        site.assert_complete()
+        assert (
+            site.cluster.remembered(remembered) == f"{site.data('n2')}/postgresql.conf"
+        )
+
+        site.must("n1", "demote")
+        site.must("n2", "promote")
+        site.assert_complete()
+        del site.trees["n1"]
+        site.crash("n2")
+        site.must("n1", "promote")
+        site.must("n2", "start")
         site.assert_complete()
 
 

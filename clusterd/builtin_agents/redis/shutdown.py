@@ -38,7 +38,7 @@ def check_server(instance: Instance, client: Client) -> Server:
     own = client.server()  # It still runs, so it has not written that file on exit.
     instance.remember("snapshot", None if own.has_aof else [snapshot, modified])
     instance.remember("has-aof", own.has_aof)
-    mode = "now" if own.has_aof else "save now force"
+    mode = _shutdown_mode(own)
     if instance.recall("on-sigterm") != mode:
         with suppress(ErrorReply):  # Redis 6.2 has neither setting.
             client.call("CONFIG", "SET", "shutdown-on-sigterm", mode)
@@ -46,6 +46,15 @@ def check_server(instance: Instance, client: Client) -> Server:
             client.call("CONFIG", "SET", "replica-ignore-disk-write-errors", "yes")
         instance.remember("on-sigterm", mode)
     return own
+
+
+def _shutdown_mode(own: Server) -> str:
+    """Return how the server is to exit; `force` ignores a failed save."""
+    if not own.has_aof:
+        return "save now force"
+    rewrites = ("aof_rewrite_in_progress", "aof_rewrite_scheduled")
+    is_complete = all(own.info[each] == "0" for each in rewrites)
+    return "now force" if is_complete else "now"  # It may be the first such file.
 
 
 def note_loaded_snapshot(instance: Instance, client: Client, own: Server) -> None:
@@ -83,14 +92,9 @@ def retire_loaded_snapshot(instance: Instance, client: Client, own: Server) -> N
 
 def choose_saving(instance: Instance, client: Client) -> None:
     """Before a stop, choose whether the server needs a snapshot. Raises Failed."""
-    own = client.server()
-    if own.has_aof:
-        rewrites = ("aof_rewrite_in_progress", "aof_rewrite_scheduled")
-        if all(own.info[each] == "0" for each in rewrites):  # That file is complete.
-            client.call("CONFIG", "SET", "shutdown-on-sigterm", "now force")
-    elif own.is_persistent:
+    if check_server(instance, client).is_persistent:
         return
-    elif _has_staying_peer(instance):
+    if _has_staying_peer(instance):
         client.call("CONFIG", "SET", "shutdown-on-sigterm", "now")
     else:
         client.call("CONFIG", "SET", "save", "3600 1")  # For Redis 6.2.

@@ -382,8 +382,7 @@ def test_leaving_primary_waits_for_a_replica_that_has_stalled(site):
             time.sleep(8.0)
         demotion.result()
 
-    assert "n2" in site.recorded("synchronous")
-    assert "n2" in site.holders("second")
+    assert set() < site.recorded("synchronous") <= site.holders("second")
 
 
 @pytest.mark.variation_except("no-persistence")
@@ -902,3 +901,42 @@ def test_primary_that_is_blocked_by_a_script_is_not_serving(site):
 
     assert reason.startswith("not serving: cannot query Redis: BUSY")
     site.settle("n1")
+
+
+@pytest.mark.long
+def test_backup_that_is_two_minutes_old_is_promoted_only_by_override(new_site):
+    site, backup = new_site, new_site.directory / "backup"
+    site.alone()
+    site.must("start", "n1")
+    site.must("promote", "n1")
+    subprocess.run(["cp", "-a", site.data("n1"), backup], check=True)
+    for pause in (0, 0, 61, 61):
+        time.sleep(pause)
+        site.monitor_all()
+    site.crash("n1")
+    shutil.rmtree(site.data("n1"))
+    backup.rename(site.data("n1"))
+    site.must("start", "n1")
+
+    assert "older than the cluster has recorded" in site.run("n1", "promote").reason
+
+
+@pytest.mark.long
+def test_primary_that_hangs_on_its_disk_is_succeeded(new_site):
+    site, image, data = new_site, new_site.directory / "image", new_site.data("n1")
+    make = 'truncate -s 32M "$0"; mkfs.ext4 -q "$0"; mount -o loop "$0" "$1"'
+    subprocess.run(["sh", "-ec", make, image, data], check=True)
+    with contextlib.ExitStack() as undo:
+        undo.callback(subprocess.run, ["umount", "--lazy", data], check=True)
+        shutil.chown(data, "redis")
+        site.bootstrap()
+        site.parameters["failures"] = "1"
+        subprocess.run(["fsfreeze", "--freeze", data], check=True)
+        undo.callback(subprocess.run, ["fsfreeze", "--unfreeze", data], check=True)
+
+        assert "does not respond" in site.reason("n1", 9)
+        site.must("demote", "n1")
+        site.must("stop", "n1")
+        site.must("promote", "n2")
+
+    assert site.holders("first") == {"n2", "n3"}

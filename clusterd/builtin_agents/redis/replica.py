@@ -20,7 +20,7 @@ from clusterd.builtin_agents.redis.instance import (
     run_as,
 )
 from clusterd.builtin_agents.redis.positions import NONE, Server, Term, first_primary
-from clusterd.builtin_agents.redis.shutdown import is_leftover
+from clusterd.builtin_agents.redis.shutdown import is_leftover, killed_servers
 from clusterd.ocf.faults import IN_PROGRESS, NO_FAILOVER, Failed
 from clusterd.ocf.journal import log_warning
 from clusterd.ocf.memory import Memory
@@ -108,6 +108,9 @@ def query_candidates(
     """Return the available peers, and why any that may be newer cannot be compared."""
     peers, errors = instance.servers(record.available.intersection(instance.peers))
     errors = {k: v for k, v in errors.items() if not isinstance(v, NotListening)}
+    if errors:
+        killed = killed_servers(instance.call).read()
+        errors = {node: each for node, each in errors.items() if node not in killed}
     recorded = {record.primary, *record.synchronous} - record.outdated
     return peers, {k: v for k, v in _unknown(peers, errors).items() if k in recorded}
 

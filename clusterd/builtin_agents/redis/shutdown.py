@@ -11,6 +11,7 @@ from pathlib import Path
 from clusterd.builtin_agents.redis.client import Client, ErrorReply
 from clusterd.builtin_agents.redis.instance import Instance, Notes, run_as
 from clusterd.builtin_agents.redis.positions import NONE, Server, Term
+from clusterd.ocf.board import Board
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import AgentFault, Failed
 from clusterd.ocf.journal import log_warning
@@ -154,6 +155,14 @@ def kill(call: Call) -> list[Process]:
             send_signal(each, "KILL")
     wait_for_exit(processes, _KILL_SECONDS)
     return [each for each in processes if is_hanging(each.pid)]
+
+
+def killed_servers(call: Call) -> Board:
+    """Return the board of the servers that hang on a disk after they were killed.
+
+    Their ports still accept connections, so the others cannot tell that they are gone.
+    """
+    return Board(call, "killed", suffix="killed")
 
 
 def _snapshot(client: Client) -> str:

@@ -175,23 +175,6 @@ ALIASES: dict[str, tuple[str, dict[str, str]]] = {
             "OwnAddress.complaint": "check",
         },
     ),
-    "rabbitmq": (
-        "clusterd.builtin_agents.rabbitmq.clustering",
-        {
-            "Plan": "StartPlan",
-            "is_smaller_part": "is_minority_partition",
-            "describe": "describe_health",
-        },
-    ),
-    "rabbitmq_node": (
-        "clusterd.builtin_agents.rabbitmq.node",
-        {
-            "ANSWER_LIMIT": "RESPONSE_TIMEOUT",
-            "RabbitNode.folder": "directory",
-            "RabbitNode.take_replicas": "grow_quorum_queues",
-            "RabbitNode.hand_over": "drain",
-        },
-    ),
     "ready_word": (
         "clusterd.builtin_agents.ready_signal",
         {

@@ -24,6 +24,19 @@ name, cookie, *words = sys.argv[1:]
 with ErlangNode(name, cookie=cookie, seconds=60) as node:
     print(node.call(*words), node.call(*words))
 """
+OVERLAP = """
+from contextlib import ExitStack
+from clusterd.builtin_agents.rabbitmq.erlang import ErlangNode
+def connect():
+    return ErlangNode("n@127.0.0.1", cookie="secret", seconds=60)
+def atoms():
+    with connect() as node:
+        return node.call("erlang", "system_info", "atom_count")
+with ExitStack() as stack:
+    nodes = [stack.enter_context(connect()) for _ in range(17)]
+    kept = [each.call("erlang", "node") for each in nodes[:15] + nodes[16:]]
+print(len(kept), atoms())
+"""
 
 
 @contextmanager
@@ -50,10 +63,10 @@ def erlang() -> Iterator[Machine]:
             host.run("epmd", "-kill")
 
 
-def ask(host: Machine, *words: str) -> str:
+def ask(host: Machine, *words: str, program: str = ASK) -> str:
     """Return the result of the calls, or the last line of the error."""
     done = subprocess.run(
-        [*host.inside, sys.executable, "-c", ASK, *words],
+        [*host.inside, sys.executable, "-c", program, *words],
         check=False,
         capture_output=True,
         text=True,
@@ -73,3 +86,12 @@ def test_rpc_works_with_the_right_cookie() -> None:
         assert "node m is not running" in ask(
             host, "m@127.0.0.1", "secret", "erlang", "node"
         )
+
+
+def test_connections_may_overlap_and_leave_no_atoms() -> None:
+    with erlang() as host:
+        ask(host, program=OVERLAP)  # The node loads its modules.
+        results = [ask(host, program=OVERLAP) for _ in range(2)]
+
+    assert results[0].startswith("16 ")
+    assert results[0] == results[1]

@@ -21,12 +21,9 @@ from scripts.lab.waiting import wait_until
 from tests.agents.certificates import certificate
 from tests.agents.delayed_syncs import wrap_program
 from tests.agents.namespaces import machines
-from tests.agents.programs import CLIENT
+from tests.agents.programs import CLIENT, RABBITMQ, RABBITMQ_LOGIN
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute, judged
 
-PROGRAMS = Path(os.environ.get("RABBITMQ_PROGRAMS", "/usr/lib/rabbitmq/bin"))
-"""The directory of the RabbitMQ version under test."""
-CONFIG = "default_user = app\ndefault_pass = CHANGE-ME\n"
 TIMEOUT = 360
 """Seconds for a start, as the agent advises: it begins several Erlangs in a row."""
 BUSY_SECONDS = 600
@@ -35,7 +32,7 @@ pytestmark = [
     pytest.mark.databases,
     pytest.mark.skipif(os.getuid() != 0, reason="network namespaces need root"),
     pytest.mark.skipif(
-        not (PROGRAMS / "rabbitmq-server").exists(),
+        not (RABBITMQ / "rabbitmq-server").exists(),
         reason="rabbitmq-server is not installed",
     ),
     pytest.mark.skipif(
@@ -56,7 +53,7 @@ def nodes(request: pytest.FixtureRequest) -> Iterator[list[Resource]]:
         folder = Path(made)
         folder.chmod(0o755)
         config = folder / "rabbitmq.conf"
-        config.write_text(CONFIG)
+        config.write_text(RABBITMQ_LOGIN)
         board = Cluster(folder)
         described = [
             Resource(
@@ -66,13 +63,13 @@ def nodes(request: pytest.FixtureRequest) -> Iterator[list[Resource]]:
                     "members": members_to(count),
                     "cookie": "secret",
                     "config": str(config),
-                    "programs": str(PROGRAMS),
+                    "programs": str(RABBITMQ),
                     "datadir": str(folder / f"n{number}/data"),
                     "log_folder": str(folder / f"n{number}/log"),
                 },
                 instance="mq",
                 inside=machine.inside,
-                extra=board.surroundings(f"n{number}") | {"PATH": f"{PROGRAMS}:{PATH}"},
+                extra=board.surroundings(f"n{number}") | {"PATH": f"{RABBITMQ}:{PATH}"},
             )
             for number, machine in enumerate(hosts, 1)
         ]
@@ -100,7 +97,7 @@ def crash(node: Resource) -> None:
 
 def ctl(node: Resource, program: str, *words: str) -> Outcome:
     """Run a program of RabbitMQ or Erlang on that machine."""
-    environment = {"PATH": f"{PROGRAMS}:{PATH}", "HOME": node.parameters["datadir"]}
+    environment = {"PATH": f"{RABBITMQ}:{PATH}", "HOME": node.parameters["datadir"]}
     return execute([*node.inside, program, *words], environment, timeout=60)
 
 
@@ -132,7 +129,7 @@ def client(node: Resource, action: str, *words: str) -> list[str]:
 
 def configure(node: Resource, text: str) -> None:
     """Add to the configuration file that all nodes share."""
-    Path(node.parameters["config"]).write_text(CONFIG + text)
+    Path(node.parameters["config"]).write_text(RABBITMQ_LOGIN + text)
 
 
 def with_variables(node: Resource, text: str) -> Resource:
@@ -176,11 +173,11 @@ def uses_khepri(node: Resource) -> bool:
 
 def start_all(nodes: Sequence[Resource]) -> None:
     """Start them at once, as a cluster does: each may wait for the other."""
-    with ThreadPoolExecutor() as pool:
-        started = list(pool.map(lambda each: each.run("start", timeout=TIMEOUT), nodes))
+    started = start_together(nodes)
     assert [(each.code, each.reason) for each in started] == [(0, "")] * len(nodes)
 
 
+@pytest.mark.variation
 def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     nodes: list[Resource],
 ) -> None:
@@ -208,19 +205,35 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
 
 
-def split_with_a_new_queue(first: Resource, second: Resource) -> None:
-    """Check that the losing side fails only once its new queues are gone."""
-    cut(first, [second])
-    for node, queue in ((second, "new"), (second, "both"), (first, "both")):
-        assert client(node, "publish", queue, "classic", "1", "60") == ["0"]
-    reconnect(first)
+def start_together(nodes: Sequence[Resource]) -> list[Outcome]:
+    """Start them at once, and stop each one whose start fails, as a cluster does."""
 
-    await_code(second, 190, "that would drop both in /, new in /;")
-    assert [examine(second).code for _ in range(3)] == [190] * 3
-    for queue in ("new", "both"):
-        assert client(second, "consume", queue) == ["0"]
-        assert rabbitmqctl(second, "delete_queue", queue).code == 0
-    await_code(second, 1, "network partition")
+    def start(node: Resource) -> Outcome:
+        outcome = node.run("start", timeout=TIMEOUT)
+        if outcome.code:
+            assert node.run("stop", timeout=120).code == 0
+        return outcome
+
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(start, nodes))
+
+
+def cut_power(nodes: Sequence[Resource]) -> None:
+    """Kill the nodes so that none notices the end of another."""
+    for each in nodes:
+        os.kill(each.pid(), signal.SIGSTOP)
+    for each in nodes:
+        crash(each)
+        assert each.run("stop").code == 0
+
+
+def require_mnesia(node: Resource) -> None:
+    if not any(Path(node.parameters["datadir"]).glob("mnesia/*/schema.DAT")):
+        pytest.skip("needs RabbitMQ with Mnesia")
+
+
+def publish(node: Resource, queue: str, kind: str = "classic") -> None:
+    assert client(node, "publish", queue, kind, "1", "60") == ["0"]
 
 
 def test_neither_a_split_nor_an_empty_directory_gives_up_a_queue(
@@ -228,24 +241,158 @@ def test_neither_a_split_nor_an_empty_directory_gives_up_a_queue(
 ) -> None:
     first, second = nodes
     start_all(nodes)
-    assert client(second, "publish", "orders", "classic", "3", "60") == ["0", "1", "2"]
-    columns = {"broker=running", "cluster=2 of 2", "connections=0", "queues=1"}
-    wait("the columns", lambda: columns <= {*second.run("report").stdout.splitlines()})
-    if not uses_khepri(first):
-        split_with_a_new_queue(first, second)
-    assert second.run("stop", timeout=120).code == 0
+    require_mnesia(first)
+    publish(second, "orders")
+    cut(first, [second])
+    publish(second, "new")
+    cut_power(nodes)
+    reconnect(first)
 
-    unmounted = second.having(datadir=second.parameters["datadir"] + "-empty")
-    refused = unmounted.run("start", timeout=TIMEOUT)
+    started, refused = start_together(nodes)
 
-    assert refused.code == 2, refused.stderr
+    assert (started.code, refused.code) == (0, 2), refused.stderr
+    assert "would drop queues that only this node has: new in /." in refused.reason
+
+    empty = [e.having(datadir=e.parameters["datadir"] + "-empty") for e in nodes]
+    (refused,) = start_together(empty[1:])
     assert "queues need this node's data: orders in /." in refused.reason
-    assert unmounted.run("stop").code == 0
-    assert second.run("start", timeout=TIMEOUT).code == 0
-    assert client(first, "consume", "orders") == ["0", "1", "2"]
+    cut_power([first])
+    for each in start_together(empty):
+        assert (each.code, "no member has data, but" in each.reason) == (2, True)
+
+    start_all([second])  # The step that the first refusal names.
+    assert [client(second, "consume", e) for e in ("new", "orders")] == [["0"]] * 2
+
+
+@pytest.mark.long
+def test_side_of_a_split_restarts_only_if_that_drops_no_queue(
+    nodes: list[Resource],
+) -> None:
+    first, second = nodes
+    start_all(nodes)
+    require_mnesia(first)
+    columns = {"broker=running", "cluster=2 of 2", "connections=0", "queues=0"}
+    assert columns <= {*second.run("report").stdout.splitlines()}
+    cut(first, [second])
+    for node, queue in ((second, "new"), (second, "both"), (first, "both")):
+        publish(node, queue)
+    reconnect(first)
+
+    await_code(second, 190, "that would drop both in /, new in /;")
+    assert [examine(each).code for each in nodes * 3] == [190] * 6
+    assert rabbitmqctl(first, "delete_queue", "both").code == 0
+    await_code(first, 1, "network partition")
+    publish(first, "late")  # After the last check.
+    assert first.run("stop", timeout=120).code == 0
+    (refused,) = start_together([first])
+    assert "only this node has: late in /." in refused.reason
+
+    Path(refused.reason.split("`touch ")[1].partition("`")[0]).touch()
+    start_all([first])
+
+    assert [client(first, "consume", e) for e in ("new", "both")] == [["0"]] * 2
+    assert [examine(each).code for each in nodes] == [0, 0]
+    assert not any(Path(first.parameters["datadir"]).glob("mnesia/*-queues"))
+
+
+@pytest.mark.parametrize("nodes", [3], indirect=True)
+@pytest.mark.long
+def test_member_that_stopped_before_a_power_failure_does_not_start_first(
+    nodes: list[Resource],
+) -> None:
+    """Left to itself, Mnesia would load the tables of the lowest node name."""
+    first, second, third = nodes
+    start_all(nodes)
+    publish(first, "deleted", "quorum")
+    assert first.run("stop", timeout=120).code == 0
+    assert rabbitmqctl(second, "delete_queue", "deleted").code == 0
+    publish(second, "orders")
+    cut_power([second, third])
+
+    start_all(nodes)
+
+    assert client(first, "consume", "orders") == ["0"]
+
+
+@pytest.mark.long
+def test_monitor_ends_only_a_node_that_certainly_does_no_work(
+    nodes: list[Resource],
+) -> None:
+    first, second = nodes
+    start_all(nodes)
+    acceptors = (
+        "[erlang:suspend_process(P) || P <- processes(), {current_function,"
+        " {prim_inet, accept0, _}} <- [process_info(P, current_function)]]"
+    )
+    # As without free file descriptors: no new connection, but the old ones work.
+    busy = f"spawn(fun() -> timer:sleep(2000), {acceptors}, timer:sleep(600000) end)."
+    assert rabbitmqctl(second, "eval", busy).code == 0
+
+    await_code(second, 190, "not serving: 127.0.0.1:5672 does not respond")
+    assert examine(second).code == 190
+
+    os.kill(second.pid(), signal.SIGSTOP)
+    assert examine(first).code == 0
+    assert [examine(second).code for _ in range(2)] == [190, 1]
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_disk_that_hangs_or_is_full_is_only_reported(nodes: list[Resource]) -> None:
+    (node,) = nodes
+    home = Path(node.parameters["datadir"])
+    home.mkdir(parents=True)
+    image = home.with_name("disk")
+    with image.open("wb") as file:
+        file.truncate(200 << 20)
+    subprocess.run(["mkfs.ext4", "-q", "-m", "0", image], check=True)
+    subprocess.run(["mount", "-o", "loop", image, home], check=True)
+    try:
+        shutil.chown(home, "rabbitmq")
+        start_all(nodes)
+        subprocess.run(["fsfreeze", "--freeze", home], check=True)
+        try:
+            frozen = [examine(node) for _ in range(3)]
+        finally:
+            subprocess.run(["fsfreeze", "--unfreeze", home], check=True)
+        await_code(node, 0)
+        with (home / "filler").open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(home).free - 2**20)
+        rabbitmqctl(node, "eval", "rabbit_networking:stop_tcp_listener(5672).")
+        full = [examine(node) for _ in range(3)]
+    finally:
+        crash(node)
+        subprocess.run(["umount", "--lazy", home], check=True)
+
+    assert [each.code for each in frozen + full] == [190] * 6
+    assert frozen[-1].reason.startswith("not serving: the file system of")
+    assert "is nearly full" in full[-1].reason
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_data_on_tmpfs_may_be_lost(nodes: list[Resource]) -> None:
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+        shutil.chown(memory, "rabbitmq")
+        node = nodes[0].having(datadir=memory)
+        start_all([node])
+        cut_power([node])
+        shutil.rmtree(Path(memory, "mnesia"))
+
+        start_all([node])
+
+        unix = (
+            "ets:insert(rabbit_listener, {listener, node(), amqp, x,"
+            ' {local, "/run/amqp"}, 0, []}).'
+        )
+        if not uses_khepri(node):  # RabbitMQ 4.4 can have such a listener.
+            assert rabbitmqctl(node, "eval", unix).code == 0
+        assert [examine(node).code for _ in range(2)] == [0, 0]
+        cut_power([node])
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.variation
 def test_validation_says_why_a_node_cannot_start(nodes: list[Resource]) -> None:
     (node,) = nodes
 
@@ -346,6 +493,11 @@ def test_agent_follows_the_settings_of_rabbitmq(nodes: list[Resource]) -> None:
         assert (home / f"logs/{name(node)}.log").exists()
         assert node.run("stop", timeout=120).code == 0
         assert node.run("force-boot", timeout=60).code == 0, "it finds the data"
+
+        (home / "etc/rabbitmq-env.conf").write_text("ERL_EPMD_PORT=4370\n")
+        shutil.rmtree(node.directory)  # A reboot.
+        start_all([node])
+        assert (home / "disk/data.pid").read_text() == str(node.pid())
     finally:
         crash(node)
         ctl(node, "epmd", "-port", "4370", "-kill")
@@ -513,9 +665,9 @@ def test_busy_cluster_with_slow_syncs_is_not_reported_as_sick(
 ) -> None:
     home = nodes[0].directory.parents[1] / "programs"
     home.mkdir()
-    wrap_program(PROGRAMS / "rabbitmq-server", home)
+    wrap_program(RABBITMQ / "rabbitmq-server", home)
     for program in ("rabbitmqctl", "rabbitmq-queues"):
-        (home / program).symlink_to(PROGRAMS / program)
+        (home / program).symlink_to(RABBITMQ / program)
     nodes = [each.having(programs=str(home)) for each in nodes]
     start_all(nodes)
     assert "syncs.so" in Path(f"/proc/{nodes[0].pid()}/maps").read_text()
@@ -634,14 +786,16 @@ def test_replacement_node_takes_over_the_replicas(
         "length(maps:get(nodes, amqqueue:get_type_state(Q)))."
     )
 
-    def replicas() -> str:
-        return rabbitmqctl(first, "eval", look).stdout.strip()
+    def replicas(of: str = "orders") -> str:
+        return rabbitmqctl(first, "eval", look.replace("orders", of)).stdout.strip()
 
     assert replicas() == "3"
+    publish(first, "events", "stream")
     crash(third)
     shutil.rmtree(third.parameters["datadir"])
     assert third.run("start", timeout=TIMEOUT).code == 0
     assert replicas() == "3"
+    assert replicas("events") == "3"
 
     crash(third)
     fewer = first.having(members=members_to(2))

@@ -1,21 +1,30 @@
 """Check whether the local RabbitMQ node does its work, and grade what is wrong."""
 
+import os
 import time
+from contextlib import suppress
 
 from clusterd.builtin_agents.rabbitmq.clustering import (
     Health,
-    describe_health,
     describe_lost_majority,
-    is_minority_partition,
+    describe_partition,
 )
 from clusterd.builtin_agents.rabbitmq.erlang import PortError
 from clusterd.builtin_agents.rabbitmq.node import RESPONSE_TIMEOUT, RabbitNode
+from clusterd.builtin_agents.rabbitmq.sides import (
+    Side,
+    dropped_queues,
+    must_give_way,
+    name_some,
+)
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
 from clusterd.ocf.connection import connect
-from clusterd.ocf.disk import nearly_full
+from clusterd.ocf.disk import find_io_outage, nearly_full
 from clusterd.ocf.faults import IN_PROGRESS, NOT_SERVING
 from clusterd.ocf.process import read_text, remove
+from clusterd.ocf.recovery import Outage
+from clusterd.ocf.service import Service
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
@@ -32,6 +41,8 @@ _ALARM_STEPS = {
     "memory": "; consume or purge queues there, or raise `vm_memory_high_watermark`",
     "disk": "; free disk space there until it exceeds `disk_free_limit`",
 }
+_ROOM_TO_START = 50_000_000
+"""Free bytes that a restart needs: the default of `disk_free_limit`."""
 _OPEN_PORT = "; allow that port in the firewalls of all members"
 _PAUSED = (
     "RabbitMQ has paused this node because of a network partition, or until a majority"
@@ -43,7 +54,8 @@ class Examination:
     """One look at a running node.
 
     `listen` is the listener to test if RabbitMQ names none, or if it `is_fixed`.
-    `health` is None if the node did not respond to the query.
+    `health` is None if the node did not respond to the query. `outage` sets the facts
+    for `Recovery`: `helps_to_restart`, and the RabbitMQ nodes that are `successors`.
     """
 
     def __init__(
@@ -58,7 +70,11 @@ class Examination:
         self._query_error = ""
         self._is_query_dropped = False
         self._is_listener_closed = False
-        self._must_rejoin = False
+        self._is_refusing = False
+        self._unshared: Sequence[str] = ()
+        self._service = Service(call)
+        self.helps_to_restart = False
+        self.successors: Sequence[str] = ()
         self.health: Health | None = None
         try:
             self.health = node.health()
@@ -84,7 +100,9 @@ class Examination:
         elif not self._is_fixed and health is not None:
             if not health.amqp_listeners:
                 return "RabbitMQ has no AMQP listener"
-            listener = "{} {}:{}".format(*health.amqp_listeners[0])
+            if not (on_tcp := [each for each in health.amqp_listeners if each[1]]):
+                return ""
+            listener = "{} {}:{}".format(*on_tcp[0])
             if listener != read_text(path):
                 write_file(path, listener)
         protocol, _, address = listener.partition(" ")
@@ -92,40 +110,42 @@ class Examination:
             return f"{self._node.name} does not respond: {self._query_error}"
         return self._test_listener(address, shakes_hands=health is None)
 
-    def failure(self, names: "Sequence[str]") -> str:
-        """Return a problem that a restart solves, if any. `names` are all nodes."""
+    def outage(self, names: "Sequence[str]") -> Outage | None:
+        """Return why clients cannot work, unless `warnings` has it.
+
+        `names` are the nodes of all members.
+        """
         if self.is_paused:
-            return ""
-        problem = self.refusal()
-        if self._is_query_dropped and self._is_listener_closed:
-            return ""  # The same firewall rule may have made RabbitMQ pause the node.
-        if problem or self.health is None:
-            return problem
-        self._must_rejoin = is_minority_partition(self.health, names)
-        if self._must_rejoin and not self.health.unshared_queues:
-            return describe_health(self.health)
-        # A virtual host is also stopped while it is being added or deleted.
-        stopped = [e for e in self.health.stopped_vhosts if self._lasts(f"vhost {e}")]
-        if restartable := set(stopped) - self._stopped_since_start():
-            return _describe_vhosts(restartable)
-        return ""
+            return None
+        others = [each for each in names if each != self._node.name]
+        found = self._broker_outage(names, others)
+        seconds = min(RESPONSE_TIMEOUT, self._call.remaining() / 3)
+        if disk := find_io_outage(self._call, self._node.directory, seconds):
+            # No start could work on this disk. If it hangs, no stop could either.
+            self.helps_to_restart = False
+            running = self.health.running if self.health is not None else ()
+            self.successors = [each for each in others if each in running]
+            return disk
+        if found is not None and not _has_room(self._node.directory):
+            self.helps_to_restart, self.successors = False, ()
+        return found
 
     def warnings(self, serving: "Serving") -> "Iterator[str]":
-        """Yield the problems that a restart would not solve; call `failure` first."""
+        """Yield the problems that a restart would not solve; call `outage` first."""
         health = self.health
         if self.is_paused:
             yield NOT_SERVING + _PAUSED
-        elif health is None:
+        elif health is None and not self._is_refusing:
             why = self._query_error + (_OPEN_PORT if self._is_query_dropped else "")
             if self._is_listener_closed:
                 yield f"{NOT_SERVING}RabbitMQ refuses clients, and its monitor {why}"
             elif self._lasts("no response"):
                 yield f"RabbitMQ accepts clients, but its state is unknown: {why}"
-        else:
+        elif health is not None and health.is_running:
             yield from self._cluster_warnings(health, serving)
             if stopped := self._stopped_since_start() & set(health.stopped_vhosts):
                 yield f"{NOT_SERVING}{_describe_vhosts(stopped)}; see RabbitMQ's log"
-        if not self._is_query_dropped:
+        if not self._is_query_dropped and not self._is_refusing:
             yield from self._blocked_peers(serving)
         if warning := nearly_full(self._node.directory):
             yield warning
@@ -140,6 +160,72 @@ class Examination:
         """Let the next monitor know what this one has found."""
         if self._findings != self._previous:
             write_file(self._call.file("findings"), "\n".join(self._findings))
+
+    def _broker_outage(
+        self, names: "Sequence[str]", others: "Sequence[str]"
+    ) -> Outage | None:
+        health = self.health
+        self._service.suspension()  # The look that the next one compares with.
+        problem = self.refusal()
+        if self._is_query_dropped and self._is_listener_closed:
+            return None  # The same firewall rule may have made RabbitMQ pause the node.
+        if problem:
+            self._is_refusing = True
+            return self._grade_refusal(problem, others)
+        if health is None:
+            return None
+        if self._must_rejoin(health, names):
+            return Outage(describe_partition(health), is_certain=True)
+        # A virtual host is also stopped while it is being added or deleted.
+        stopped = [e for e in health.stopped_vhosts if self._lasts(f"vhost {e}")]
+        if restartable := set(stopped) - self._stopped_since_start():
+            self.helps_to_restart = True
+            why = f"{_describe_vhosts(restartable)}; run `rabbitmqctl restart_vhost`"
+            return Outage(why, is_certain=not health.has_clients)
+        return None
+
+    def _grade_refusal(self, problem: str, others: "Sequence[str]") -> Outage:
+        """Look for direct evidence that a node which accepts no clients does no work.
+
+        With a slow disk, too little CPU, or all connections in use, it still serves the
+        clients that it has.
+        """
+        health = self.health
+        if health is not None:
+            is_open = health.is_running and health.amqp_listeners
+            self.helps_to_restart = not is_open or self._is_listener_closed
+            return Outage(problem, is_certain=self.helps_to_restart)
+        if suspension := self._service.suspension():
+            self.helps_to_restart = True
+            return Outage(suspension, is_certain=True)
+        sides = self._sides(others)
+        if sides and all(self._node.name not in e.running for e in sides.values()):
+            self.successors = list(sides)
+            why = f"{problem}, and the other nodes have lost contact with it"
+            return Outage(why, is_certain=True)
+        return Outage(problem)
+
+    def _must_rejoin(self, health: Health, names: "Sequence[str]") -> bool:
+        """Return whether a restart should end a partition, and would drop no queue."""
+        if not (others := self._sides(health.split_from)):
+            return False
+        try:
+            own = self._node.side()
+        except OSError:
+            return False
+        winners = {k: e for k, e in others.items() if must_give_way(own, e, names)}
+        dropped = (dropped_queues(own.queues, each) for each in winners.values())
+        self._unshared = sorted({name for each in dropped for name in each})
+        self.successors = () if self._unshared else list(winners)
+        return bool(self.successors)
+
+    def _sides(self, nodes: "Sequence[str]") -> dict[str, Side]:
+        """Return the views of those nodes that respond and run."""
+        sides = {}
+        for each in nodes:
+            with suppress(OSError):
+                sides[each] = self._node.side(each)
+        return {node: side for node, side in sides.items() if side.running}
 
     def _blocked_peers(self, serving: "Serving") -> "Iterator[str]":
         """Yield the members that run, but whose ports cannot be reached from here."""
@@ -158,15 +244,13 @@ class Examination:
             )
 
     def _cluster_warnings(self, health: Health, serving: "Serving") -> "Iterator[str]":
-        if self._must_rejoin:
-            queues = health.unshared_queues
-            more = f" and {len(queues) - 3} more" if len(queues) > 3 else ""
+        if self._unshared:
             yield (
-                f"{describe_health(health)}; it is not restarted, because that would"
-                f" drop {', '.join(queues[:3])}{more}; empty and delete these queues"
+                f"{describe_partition(health)}; it is not restarted, because that would"
+                f" drop {name_some(self._unshared)}; empty and delete these queues"
             )
-        elif health.split_from:
-            yield describe_health(health)
+        elif health.split_from and not self.successors:
+            yield describe_partition(health)
         if health.alarms:
             # A burst of messages can raise a memory alarm for a moment.
             grade = NOT_SERVING if self._lasts("alarm") else IN_PROGRESS
@@ -217,6 +301,14 @@ class Examination:
                 return ""
         self._is_listener_closed = is_closed
         return problem
+
+
+def _has_room(directory: str) -> bool:
+    try:
+        found = os.statvfs(directory)
+    except OSError:
+        return False
+    return found.f_bavail * found.f_frsize >= _ROOM_TO_START
 
 
 def _describe_vhosts(names: "Collection[str]") -> str:

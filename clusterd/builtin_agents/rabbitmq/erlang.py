@@ -33,6 +33,8 @@ _FLAGS = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34)
 _SEND_TO_NAME, _PLAIN = 6, b"p"
 _PAIR = VERSION + b"h\2"
 """The start of a message that is a tuple of two elements."""
+_NAMES = 16
+"""How many names the client has. Each becomes an atom, which a node never frees."""
 
 
 class ErlangError(OSError):
@@ -80,13 +82,18 @@ class ErlangNode:
     ) -> None:
         self._until = time.monotonic() + seconds
         host = name.partition("@")[2]
-        self._local_name = f"clusterd{os.getpid()}@{host}"
-        self._socket = connect_to_node(name, epmd_port, self._until)
-        try:
-            self._handshake(cookie)
-        except BaseException:
+        for number in range(1, _NAMES + 1):
+            self._local_name = f"clusterd{number}@{host}"
+            self._socket = connect_to_node(name, epmd_port, self._until)
+            try:
+                if self._claim_name(is_last=number == _NAMES):
+                    self._authenticate(cookie)
+                    return
+            except BaseException:
+                self._socket.close()
+                raise
             self._socket.close()
-            raise
+        raise ErlangError("handshake rejected: all names of the agent are in use")
 
     def __enter__(self) -> "Self":
         """Return the connection."""
@@ -123,7 +130,9 @@ class ErlangNode:
         """Call a remote function, and return its result without decoding it."""
         here = encode(self._local_name)
         own = Opaque(b"X" + here + _uint32(1) + _uint32(0) + _uint32(1))
-        mark = Opaque(b"Z\0\1" + here + _uint32(1) + _uint32(1))
+        # A late response to an earlier client of this name has another number.
+        number = b"\0\0" + os.urandom(2)
+        mark = Opaque(b"Z\0\1" + here + _uint32(1) + number)
         # `rex` is the server of Erlang's module `rpc`; `user` is where output goes.
         request = ("call", module, function, list(arguments), "user")
         head = VERSION + encode((_SEND_TO_NAME, own, "", "rex"))
@@ -136,20 +145,31 @@ class ErlangNode:
             try:
                 _, at = decode(data, 2)
                 if data[at:].startswith(_PAIR):  # The mark and the result.
-                    return Opaque(data[decode(data, at + len(_PAIR))[1] :])
+                    _, end = decode(data, at + len(_PAIR))
+                    if data[:end].endswith(number):
+                        return Opaque(data[end:])
             except ValueError as error:
                 raise ErlangError(f"{module}:{function}: {error}") from None
 
-    def _handshake(self, cookie: str) -> None:
-        """Authenticate both sides with the cookie."""
+    def _claim_name(self, *, is_last: bool) -> bool:
+        """Begin the handshake; return false if another connection has the name.
+
+        That is a concurrent action, or one whose end the node has not noticed yet. With
+        the last name, that connection is replaced.
+        """
         own = self._local_name.encode()
         name = len(own).to_bytes(2, "big") + own
         self._send(b"N" + _FLAGS.to_bytes(8, "big") + _uint32(1) + name, 2)
-        status = self._receive(2)
-        if status[1:3] != b"ok":
-            raise ErlangError(
-                f"handshake rejected: `{status[1:].decode(errors='replace')}`"
-            )
+        status = self._receive(2)[1:].decode(errors="replace")
+        if status == "alive":
+            self._send(b"strue" if is_last else b"sfalse", 2)
+            return is_last
+        if status not in ("ok", "ok_simultaneous", "nok"):
+            raise ErlangError(f"handshake rejected: `{status}`")
+        return status != "nok"
+
+    def _authenticate(self, cookie: str) -> None:
+        """Authenticate both sides with the cookie."""
         theirs = int.from_bytes(self._receive(2)[9:13], "big")
         ours = int.from_bytes(os.urandom(4), "big")
         self._send(b"r" + _uint32(ours) + _digest(cookie, theirs), 2)

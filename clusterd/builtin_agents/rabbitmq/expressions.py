@@ -30,18 +30,10 @@ Alarm = fun
     ({{resource_limit, What, Node}, _}) -> #{resource => What, node => Node};
     ({What, _}) -> #{resource => Text("~0p", [What]), node => node()}
 end,
-Homes = fun(Q) -> case amqqueue:get_type(Q) of
-    rabbit_classic_queue -> [node(amqqueue:get_pid(Q))];
-    _ -> lists:sort(maps:get(nodes, amqqueue:get_type_state(Q)))
-end end,
-Placed = fun(Queues, N) ->
-    [{amqqueue:get_name(Q), Try(fun() -> Homes(Q) end, [N])} || Q <- Queues] end,
-Remote = fun(N) -> Try(fun() ->
-    Placed(rpc:call(N, ets, tab2list, [rabbit_durable_queue], 1000), N) end, []) end,
-UnknownTo = fun(N) -> [Text("~ts in ~ts", [Queue, Host])
-    || {{resource, Host, _, Queue}, Nodes}
-        <- Placed(ets:tab2list(rabbit_durable_queue), node()) -- Remote(N),
-    lists:member(node(), Nodes)] end,
+Address = fun
+    ({local, _}) -> <<>>;
+    (Ip) -> Text("~s", [inet:ntoa(Ip)])
+end,
 rabbit_json:encode(case rabbit:is_running() of
     false -> #{
         is_running => false,
@@ -51,20 +43,18 @@ rabbit_json:encode(case rabbit:is_running() of
     };
     true ->
         Split = Try(fun() -> rabbit_node_monitor:partitions() end, []),
-        Sides = [rpc:call(N, mnesia, system_info, [running_db_nodes], 1000)
-            || N <- Split],
+        Stopped = rabbit_vhost_sup_sup:check(),
         #{
             alarms => lists:map(Alarm, rabbit_alarm:get_alarms()),
             running_nodes => Running(),
             partitions => #{node() => Split},
-            other_sides => lists:filter(fun erlang:is_list/1, Sides),
-            unshared_queues => lists:usort(lists:flatmap(UnknownTo,
-                [N || {N, Side} <- lists:zip(Split, Sides), is_list(Side)])),
             members => Members(),
             uses_khepri => IsKhepri(),
-            stopped_vhosts => rabbit_vhost_sup_sup:check(),
+            stopped_vhosts => Stopped,
+            has_clients => Stopped =:= [] orelse
+                Try(fun() -> rabbit_networking:local_connections() =/= [] end, true),
             amqp_listeners => lists:sort([
-                [element(3, L), Text("~s", [inet:ntoa(element(5, L))]), element(6, L)]
+                [element(3, L), Address(element(5, L)), element(6, L)]
                 || L <- rabbit_networking:node_listeners(node()),
                 lists:member(element(3, L), [amqp, 'amqp/ssl'])
             ])
@@ -98,37 +88,94 @@ rabbit_json:encode([[version, Text("~s", [rabbit_misc:version()])]] ++
 )
 """Pairs of a name and a value. The connections and queues are those of this node."""
 
-_MEMBERSHIP = """
-Node = '%s',
-Others = Running() -- [Node],
-Replicas = fun(Q) -> Try(fun() -> rabbit_queue_type:get_nodes(Q) end,
-    Try(fun() -> maps:get(nodes, amqqueue:get_type_state(Q)) end, unknown)) end,
-Needs = fun(Q) -> case amqqueue:get_type(Q) of
-    rabbit_classic_queue -> node(amqqueue:get_pid(Q)) =:= Node;
-    Type when Type =:= rabbit_quorum_queue; Type =:= rabbit_stream_queue ->
-        All = Replicas(Q), Left = [N || N <- All, lists:member(N, Others)],
-        lists:member(Node, All) andalso 2 * length(Left) =< length(All);
-    _ -> false
+_QUEUE_HELPERS = """
+Replicas = fun(Q) -> try rabbit_queue_type:get_nodes(Q)
+    catch error:undef -> maps:get(nodes, amqqueue:get_type_state(Q)) end end,
+Homes = fun(Q) -> case amqqueue:get_type(Q) of
+    rabbit_classic_queue -> [node(amqqueue:get_pid(Q))];
+    rabbit_quorum_queue -> Replicas(Q);
+    rabbit_stream_queue -> Replicas(Q);
+    _ -> []
 end end,
 Name = fun(Q) -> {resource, Host, _, Queue} = amqqueue:get_name(Q),
     Text("~ts in ~ts", [Queue, Host]) end,
-true = rabbit:is_running(),
-Durable = case IsKhepri() of
+Describe = fun(Queues) -> [
+    #{
+        name => Name(Q),
+        nodes => Homes(Q),
+        is_mirrored => Try(
+            fun() -> rabbit_policy:get(<<"ha-mode">>, Q) =/= undefined end, false)
+    }
+    || Q <- Queues, amqqueue:get_exclusive_owner(Q) =:= none
+] end,
+Durable = fun() -> case IsKhepri() of
     true -> rabbit_db_queue:get_all_durable();
     false -> ets:tab2list(rabbit_durable_queue)
-end,
-IsMember = lists:member(Node, Members()),
-rabbit_json:encode(#{
-    is_member => IsMember,
-    queues => [Name(Q) || IsMember, Q <- Durable, Needs(Q)]
-})
+end end,
 """
 
+SIDE = (
+    _HELPERS
+    + _QUEUE_HELPERS
+    + """
+rabbit_json:encode(case rabbit:is_running() of
+    false -> #{running => [], members => [], queues => [], pauses_minority => false};
+    true -> #{
+        running => Running(),
+        members => Members(),
+        queues => Describe(Durable()),
+        pauses_minority => {ok, pause_minority} =:=
+            application:get_env(rabbit, cluster_partition_handling)
+    }
+end)
+"""
+)
+"""The node's `Side`."""
 
-def membership(node: str) -> str:
-    """Return the expression for whether `node` is a member, and which queues need it.
+STORED_QUEUES = (
+    _HELPERS
+    + _QUEUE_HELPERS
+    + """
+net_kernel:allow([node()]),
+[From, To] = [os:getenv(V) || V <- ["CLUSTERD_DATA", "CLUSTERD_COPY"]],
+Files = filelib:wildcard("{schema.DAT,*.LOG,rabbit_durable_queue.DC?}", From),
+[{ok, _} = file:copy(filename:join(From, F), filename:join(To, F)) || F <- Files],
+application:load(mnesia),
+application:set_env(mnesia, dir, To),
+application:set_env(mnesia, core_dir, To),
+ok = mnesia:start(),
+yes = mnesia:force_load_table(rabbit_durable_queue),
+rabbit_json:encode(Describe(ets:tab2list(rabbit_durable_queue)))
+"""
+)
+"""The durable queues of a stopped node with Mnesia, for a VM with that node's name.
 
-    A durable queue needs it unless a running node has taken the queue over, or a
-    majority of its replicas runs elsewhere.
+The VM reads a copy and connects to no node, because Mnesia would replace the tables.
+"""
+
+_GROW_STREAMS = (
+    _HELPERS
+    + _QUEUE_HELPERS
+    + """
+Lacks = fun(Q) -> amqqueue:get_type(Q) =:= rabbit_stream_queue
+    andalso not lists:member(node(), Homes(Q))
+    andalso (IsForAll orelse length(Homes(Q)) rem 2 =:= 0) end,
+Add = fun Again(Q, Attempts) ->
+    {resource, Host, _, Stream} = amqqueue:get_name(Q),
+    case catch rabbit_stream_queue:add_replica(Host, Stream, node()) of
+        ok -> [];
+        _ when Attempts > 1 -> timer:sleep(1000), Again(Q, Attempts - 1);
+        Error -> [Text("~ts (~0p)", [Name(Q), Error])]
+    end
+end,
+rabbit_json:encode(#{failed => lists:append([Add(Q, 5) || Q <- Durable(), Lacks(Q)])})
+"""
+)
+
+
+def grow_streams(*, is_for_all: bool) -> str:
+    """Return the expression that adds a local replica to the streams that lack one.
+
+    Unless it `is_for_all`, only streams with an even number of replicas get one.
     """
-    return _HELPERS + _MEMBERSHIP % node.replace("\\", "\\\\").replace("'", "\\'")
+    return f"IsForAll = {str(is_for_all).lower()},{_GROW_STREAMS}"

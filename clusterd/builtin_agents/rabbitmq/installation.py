@@ -2,8 +2,10 @@
 
 # ruff: noqa: PTH120
 # The agent avoids pathlib.
+import binascii
 import os
 
+from clusterd.builtin_agents.rabbitmq.expressions import STORED_QUEUES
 from clusterd.ocf.command import Result, run_command
 from clusterd.ocf.faults import BadArguments, Failed, NotInstalled
 from clusterd.ocf.journal import log_warning
@@ -22,6 +24,7 @@ _VARIABLES = (
     *("MNESIA_BASE", "MNESIA_DIR", "LOG_BASE"),
     *("ERL_EPMD_PORT", "ERL_EPMD_ADDRESS"),
 )
+_ONLY_ERLANG = {"RABBITMQ_NODE_ONLY": "true", "ERL_CRASH_DUMP_SECONDS": "0"}
 _LOAD_CONFIGURATION = f"""
 Key = cluster_partition_handling,
 try
@@ -87,12 +90,34 @@ class Installation:
     def _load_configuration(self, environment: "Mapping[str, str]") -> Result:
         """Let an Erlang VM load RabbitMQ's configuration, without starting a node."""
         argv = [self._server, "-eval", " ".join(_LOAD_CONFIGURATION.split())]
-        only_erlang = {"RABBITMQ_NODE_ONLY": "true", "ERL_CRASH_DUMP_SECONDS": "0"}
         try:
-            return self._run(argv, {**environment, **only_erlang})
+            return self._run(argv, {**environment, **_ONLY_ERLANG})
         except Failed as error:  # A busy host.
             log_warning(f"cannot read RabbitMQ's configuration: {error}")
             return Result(0, "")
+
+    def stored_queues(self, directory: str, environment: "Mapping[str, str]") -> str:
+        """Return the JSON of a stopped node's durable queues. Raises Failed."""
+        import tempfile  # noqa: PLC0415  # Only after a partition or a power failure.
+
+        name = environment["RABBITMQ_NODENAME"]
+        program = f"""
+            try io:format("~n{_MARK}~s~n", [base64:encode(begin {STORED_QUEUES} end)])
+            catch _:Error -> io:format("~0p~n", [Error]) end, halt()
+        """
+        argv = [
+            *(self._server, "-name" if "." in name else "-sname", name),
+            *("-dist_listen", "false", "-start_epmd", "false", "-setcookie", "none"),
+            *("-eval", " ".join(program.split())),
+        ]
+        with tempfile.TemporaryDirectory(prefix="clusterd-rabbitmq-") as copy:
+            if self._account is not None:
+                os.chown(copy, *self._account[1:])
+            paths = {"CLUSTERD_DATA": directory, "CLUSTERD_COPY": copy}
+            done = self._run(argv, {**environment, **_ONLY_ERLANG, **paths})
+        if not (answers := _answers(done)):
+            raise Failed(f"cannot read the queues in {directory}: {_tail(done.output)}")
+        return binascii.a2b_base64(answers[0]).decode()
 
     def require_writable(self, directory: str) -> None:
         """Raise BadArguments if the user cannot write to an existing directory."""

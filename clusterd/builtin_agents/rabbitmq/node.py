@@ -4,6 +4,7 @@
 # pathlib would cost every monitor 9 ms.
 import os
 import time
+from contextlib import suppress
 
 from clusterd.builtin_agents.rabbitmq import expressions
 from clusterd.builtin_agents.rabbitmq.clustering import (
@@ -18,8 +19,9 @@ from clusterd.builtin_agents.rabbitmq.erlang import (
     PortError,
     connect_to_node,
 )
+from clusterd.builtin_agents.rabbitmq.sides import Side, parse_side
 from clusterd.ocf.call import Call
-from clusterd.ocf.faults import BadArguments, Failed
+from clusterd.ocf.faults import Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.process import read_text, remove
 from clusterd.ocf.safe_files import rename_entry, replace_file
@@ -59,6 +61,7 @@ class RabbitNode:
         self._user = user
         self._call = call
         self.name = name
+        self.base = base
         self.directory = variables.get("MNESIA_DIR", f"{base}/{name}").rstrip("/")
         self._joining = f"{self.directory}.joining"
         self._cookie = f"{datadir}/.erlang.cookie"
@@ -72,12 +75,29 @@ class RabbitNode:
             "RABBITMQ_MNESIA_BASE": base,
             "LC_ALL": "C.UTF-8",  # The tools warn about other locales.
         }
+        if "MNESIA_DIR" in variables:
+            self.environment["RABBITMQ_MNESIA_DIR"] = self.directory
+        self.force_load = f"{self.directory}/force_load"
+        """The file with which the next boot uses this node's own Mnesia tables."""
 
     @property
     def has_data(self) -> bool:
         """Whether the node has run before; an empty mount point does not count."""
         entries = os.listdir(self.directory) if os.path.isdir(self.directory) else []
         return any(each != "lost+found" for each in entries)
+
+    @property
+    def is_in_memory(self) -> bool:
+        """Whether the data directory is on a file system that a reboot empties."""
+        try:
+            device = os.stat(self.directory).st_dev
+        except OSError:
+            return False
+        number = f"{os.major(device)}:{os.minor(device)}"
+        return any(
+            line.split()[2] == number and (" - tmpfs " in line or " - ramfs " in line)
+            for line in read_text("/proc/self/mountinfo").splitlines()
+        )
 
     @property
     def uses_khepri(self) -> bool:
@@ -97,37 +117,27 @@ class RabbitNode:
         except OSError:
             return parse_cluster(read_text(f"{self.directory}/cluster_nodes.config"))
 
-    def is_member_of(self, others: "Sequence[str]", *, is_blank: bool) -> bool:
-        """Ask the running nodes `others` whether this node belongs to their cluster.
+    def ran_with(self) -> list[str]:
+        """Return the nodes that were running when this one ended; empty if unknown.
 
-        Raises Failed if none responds. Raises BadArguments if this node `is_blank` and
-        queues depend on its former data, which may only be unmounted.
+        RabbitMQ rewrites that file whenever a node comes or goes, so it is also right
+        after a crash. With Khepri, it is not kept up to date.
         """
-        import json  # noqa: PLC0415  # Not for monitors.
+        if self.uses_khepri:
+            return []
+        return parse_cluster(read_text(f"{self.directory}/nodes_running_at_shutdown"))
 
-        answers, problem = [], ""
-        for each in others:
-            try:
-                question = expressions.membership(self.name)
-                answers.append(json.loads(self._evaluate(question, each)))
-            except (OSError, ValueError) as error:
-                problem = f"cannot ask {each} about its cluster: {error}"
-        if not answers:
-            raise Failed(problem)
-        queues = sorted({name for each in answers for name in each["queues"]})
-        if is_blank and queues:
-            more = f" and {len(queues) - 3} more" if len(queues) > 3 else ""
-            raise BadArguments(
-                f"{self.directory} is empty, but queues need this node's data:"
-                f" {', '.join(queues[:3])}{more}. Mount or restore it; to give them up,"
-                f" run `rabbitmqctl forget_cluster_node {self.name}` on another node"
-            )
-        return any(each["is_member"] for each in answers)
+    def side(self, node: str = "") -> Side:
+        """Ask `node`, by default this one, about its cluster. Raises OSError."""
+        try:
+            return parse_side(self._evaluate(expressions.SIDE, node))
+        except ValueError as error:
+            raise ErlangError(str(error)) from None
 
-    def join(self, others: "Sequence[str]") -> tuple[str, ...]:
-        """Prepare a blank node to join `others`; return the extra server arguments."""
+    def join(self, sides: "Mapping[str, Side]") -> tuple[str, ...]:
+        """Prepare a blank node to join those nodes; return the server's arguments."""
         # The others would reject it while they list it as a member.
-        for each in others if self.is_member_of(others, is_blank=True) else ():
+        for each in (name for name in sides if self.name in sides[name].members):
             if self.ctl("forget_cluster_node", self.name, node=each).status == 0:
                 log_warning(
                     f"removed the former {self.name} from the RabbitMQ cluster:"
@@ -135,47 +145,66 @@ class RabbitNode:
                 )
                 break
         replace_file(self._joining, "")
-        log_info(f"joining {', '.join(others)}")
-        names = ",".join(f"'{each}'" for each in others)
+        log_info(f"joining {', '.join(sides)}")
+        names = ",".join(f"'{each}'" for each in sides)
         return "-rabbit", "cluster_nodes", f"{{[{names}],disc}}"
 
     def require_joined(self) -> None:
-        """Raise Failed if the node should have joined a cluster but is alone."""
-        if os.path.exists(self._joining):
-            if len(self.cluster()) < 2:
+        """Raise Failed if the node should have joined a cluster, and is known alone."""
+        if os.path.exists(self._joining) and (cluster := self.cluster()):
+            if len(cluster) < 2:
                 raise Failed("the node did not join the RabbitMQ cluster")
             remove(self._joining)
 
-    def grow_quorum_queues(self, members: int) -> None:
-        """Add a local replica to the quorum queues that lack one.
+    def grow_queues(self, members: int) -> None:
+        """Add a local replica to the quorum queues and streams that lack one.
 
         An even replica count means that a node was forgotten. With up to three
         `members`, every queue needs this node, also one that was declared while the
         first node was alone. A failure is only logged, because the queues still work.
         """
-        queues = "all" if members <= 3 else "even"
-        try:
-            done = self._run("rabbitmq-queues", self.name, "grow", self.name, queues)
-            why = done.output[-300:] if done.status else ""
-        except Failed as error:
-            why = str(error)
-        if why:
-            log_warning(f"cannot add quorum queue replicas: {why}")
+        import json  # noqa: PLC0415  # Not for monitors.
 
-    def set_aside_unjoined(self) -> None:
+        is_for_all = members <= 3
+        try:
+            which = "all" if is_for_all else "even"
+            done = self._run("rabbitmq-queues", self.name, "grow", self.name, which)
+            if done.status:
+                log_warning(f"cannot add quorum queue replicas: {done.output[-300:]}")
+            growth = expressions.grow_streams(is_for_all=is_for_all)
+            result = self._evaluate(growth, seconds=self._call.remaining() / 2)
+            for each in json.loads(result)["failed"]:
+                log_warning(f"cannot add a replica of stream {each}")
+        except (Failed, OSError, ValueError) as error:
+            log_warning(f"cannot add replicas of queues: {error}")
+
+    def set_aside_unjoined(self, others: "Sequence[str]") -> None:
         """Move the data aside after a failed join; only a blank node can retry.
 
-        The data is kept because clients may have used the node meanwhile.
+        The data is kept because clients may have used the node meanwhile. If its files
+        do not say whether it has joined, the nodes `others` are asked.
         """
-        try:
-            self.require_joined()
-        except Failed as error:
-            if self.has_data:
+        if not os.path.exists(self._joining):
+            return
+        if self.has_data:
+            has_joined = self._has_joined(others)
+            if has_joined is None:
+                return
+            if not has_joined:
                 changed = int(os.stat(self.directory).st_mtime)
                 aside = f"{self.directory}.alone-{changed}"
-                log_info(f"{error}; moving its data directory to {aside}")
+                log_info(f"the node did not join; moving its data directory to {aside}")
                 rename_entry(self.directory, aside.rpartition("/")[2])
-            remove(self._joining)
+        remove(self._joining)
+
+    def _has_joined(self, others: "Sequence[str]") -> bool | None:
+        if cluster := self.cluster():
+            return len(cluster) > 1
+        for each in others:
+            with suppress(OSError):
+                if members := self.side(each).members:
+                    return self.name in members
+        return None
 
     def is_running(self) -> bool:
         """Return whether the `rabbit` application runs. Raises OSError."""
@@ -228,10 +257,12 @@ class RabbitNode:
         """
         return self._run("rabbitmqctl", node or self.name, *words)
 
-    def _evaluate(self, expression: str, node: str = "") -> str:
+    def _evaluate(
+        self, expression: str, node: str = "", *, seconds: float = RESPONSE_TIMEOUT
+    ) -> str:
         """Return the JSON that `node`, or else this one, computes. Raises OSError."""
         try:
-            connection = self._connected(node)
+            connection = self._connected(node, seconds)
         except (ErlangError, ConnectionResetError) as error:  # The nodes may use TLS.
             log_info(f"RPC failed, using rabbitmqctl: {error}")
         else:
@@ -269,9 +300,12 @@ class RabbitNode:
             [*argv, *words], limit, environment=environment, account=owner(self._user)
         )
 
-    def _connected(self, node: str = "") -> ErlangNode:
+    def _connected(
+        self, node: str = "", seconds: float = RESPONSE_TIMEOUT
+    ) -> ErlangNode:
         """Open an RPC connection to `node`, by default this one. Raises OSError."""
-        limit = min(RESPONSE_TIMEOUT, self._call.timeout / 4)
+        # A series of queries that time out must leave time to report that.
+        limit = min(seconds, self._call.timeout / 4, self._call.remaining() / 2)
         cookie = read_text(self._cookie).strip()
         return ErlangNode(
             node or self.name, cookie=cookie, seconds=limit, epmd_port=self._epmd_port

@@ -1,16 +1,13 @@
 """The how-to for RabbitMQ works as printed, and a network cut loses no message."""
 
-import json
-import subprocess
 from functools import partial
 
 import pytest
 
 from scripts.lab.rack import call
-from scripts.lab.waiting import wait_until
-from tests.agents.programs import CLIENT
+from tests.lab.databases.brokers import client, status, wait
 from tests.lab.howto.debian_cluster import debian_hosts, form_cluster
-from tests.lab.howto.page import TIMEOUT, follow, scripts, section, shell
+from tests.lab.howto.page import follow, scripts, section, shell
 
 pytestmark = [
     pytest.mark.lab,
@@ -19,19 +16,6 @@ pytestmark = [
 ]
 
 PID = "cat /var/lib/rabbitmq/mnesia/rabbit@n3.pid"
-wait = partial(wait_until, timeout=TIMEOUT, interval=1.0)
-
-
-def client(enter, action, address, *words):
-    """Run the AMQP client; return the numbers that it prints."""
-    command = [*enter, *CLIENT, action, address, *words]
-    return subprocess.run(
-        command, stdout=subprocess.PIPE, text=True, check=False
-    ).stdout.split()
-
-
-def status(host):
-    return json.loads(shell(host, "clusterctl status -o json || true"))
 
 
 @pytest.mark.parametrize(

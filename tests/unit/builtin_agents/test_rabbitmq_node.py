@@ -29,7 +29,7 @@ def test_member_keeps_its_data(node: RabbitNode) -> None:
     Path(f"{node.directory}.joining").touch()
     run(node, BOTH)
 
-    node.set_aside_unjoined()
+    node.set_aside_unjoined([])
 
     assert node.has_data
     assert node.cluster() == ["rabbit@n1", "rabbit@n2"]
@@ -44,7 +44,7 @@ def test_failed_join_moves_the_data_aside(
     with pytest.raises(Failed, match="did not join"):
         node.require_joined()
 
-    node.set_aside_unjoined()
+    node.set_aside_unjoined([])
 
     assert not node.has_data
     (kept,) = Path(node.directory).parent.glob("rabbit@n2.alone-*/queue")
@@ -54,7 +54,18 @@ def test_failed_join_moves_the_data_aside(
 def test_first_node_may_run_alone(node: RabbitNode) -> None:
     run(node, "{['rabbit@n2'],['rabbit@n2']}.")
 
-    node.set_aside_unjoined()
+    node.set_aside_unjoined([])
     node.require_joined()
 
     assert node.has_data
+
+
+def test_unknown_result_of_a_join_is_no_failure(node: RabbitNode) -> None:
+    Path(f"{node.directory}.joining").touch()
+    Path(node.directory, "coordination").mkdir(parents=True)  # Khepri has no list.
+
+    node.require_joined()
+    node.set_aside_unjoined([])
+
+    assert node.has_data
+    assert Path(f"{node.directory}.joining").exists()

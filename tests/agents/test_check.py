@@ -46,6 +46,17 @@ def test_result_changes_after_rise_or_fall_in_a_row(tmp_path: Path) -> None:
     assert codes == [0, 0, 0, 0, 190, 190, 190, 0]
 
 
+def test_former_password_is_not_repeated_after_a_change(tmp_path: Path) -> None:
+    command = "sh -c 'echo refused $0; exit 1' -p{}"
+    resource, _ = check(tmp_path, command=command.format("swordfish"))
+    resource.run("start")
+
+    changed = resource.having(command=command.format("marlin2"))
+
+    reason = changed.run("monitor", interval=1).reason
+    assert reason == "check failed: `sh` exited 1: refused -p***"
+
+
 @pytest.mark.parametrize(
     ("parameters", "reason"),
     [

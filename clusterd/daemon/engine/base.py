@@ -336,6 +336,14 @@ class BaseEngine(ABC, Generic[M_co]):
         """End the session and release all exclusive resources."""
         self.runtime.feed(ReleaseRequested())
 
+    def remove_runtime_files(self) -> None:
+        """After a drain, remove the files that the agents have left, as a reboot would.
+
+        They include the resources' logs, and a proxy's copy of its TLS keys.
+        """
+        for each in self.state().status.histories_on(self.identity.name):
+            self._perform_local(Unwatch(instance=each.instance, is_deleted=True))
+
     def stop_helpers(self) -> None:
         """Stop the runner and the guard, when this node's membership ends."""
         self.files.end_membership()

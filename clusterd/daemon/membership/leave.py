@@ -53,6 +53,7 @@ async def drain(engine: AnyEngine, author: str) -> Refused | None:
     if isinstance(reply, Refused):
         return reply
     await engine.wait_until(lambda state: _is_drained(state, name))
+    engine.remove_runtime_files()
     engine.release_exclusive()
     return None
 

@@ -21,6 +21,7 @@ from tests.lab.systemd_host import SystemdHost, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs Debian and systemd"),
 ]
 

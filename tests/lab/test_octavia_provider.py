@@ -20,6 +20,7 @@ from tests.lab.octavia_service import SUBNET, Octavia
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.light,
+    pytest.mark.variation,
     pytest.mark.skipif(
         not (CLIENTS / "octavia-api").exists(), reason="run scripts/prepare all"
     ),
@@ -131,7 +132,6 @@ def test_project_reaches_no_other_member_and_no_management_address(octavia):
     assert octavia.settle() == []
 
 
-@pytest.mark.variation
 def test_load_balancer_serves_and_converges_after_faults_on_both_sides(octavia):
     cloud, project = octavia.cloud, uuid.uuid4().hex
     n1, n2, n3 = cloud.cluster.lab.nodes

@@ -8,7 +8,7 @@ import pytest
 from scripts.lab.cluster import Cluster
 from scripts.lab.topology import lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.variation]
 
 CONFIGURATION = """\
 resources:

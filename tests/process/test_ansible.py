@@ -11,7 +11,7 @@ import pytest
 
 from tests.process.local_daemon import CLUSTERCTL, ROOT, LocalDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 CONFIGURATION = """\
 cluster: {name: demo}
@@ -216,7 +216,6 @@ def test_playbook_is_idempotent_and_supports_check_mode(
     assert 'no node "n7". Did you mean n1?' in str(results["mistake"]["msg"])
 
 
-@pytest.mark.variation
 def test_playbook_leaves_stopped_resources_stopped(
     node: LocalDaemon, tmp_path: Path
 ) -> None:

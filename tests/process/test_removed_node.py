@@ -17,7 +17,7 @@ from clusterd.state.formats import FORMAT_1
 from clusterd.state.replicated import Replicated
 from tests.process.local_daemon import machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.variation]
 
 REMOVED = "this node (n3) was removed from the cluster"
 
@@ -118,7 +118,6 @@ def test_removed_node_is_harmless_and_a_member_destroys_the_cluster():
         _wait_online(first, 1)
 
 
-@pytest.mark.variation
 def test_node_removed_from_a_pair_remembers_it_without_its_partner():
     def is_removed():
         return "was removed from the cluster" in first.ctl("status").stdout

@@ -67,6 +67,7 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
             os.killpg(process.pid, signal.SIGKILL)
 
 
+@pytest.mark.variation
 def test_any_node_reports_usage_from_all_nodes() -> None:
     """Both nodes share a machine, but only the one that started the job counts it."""
     with machines("n1", "n2") as (first, second):

@@ -49,7 +49,12 @@ def test_stopped_cluster_starts_on_its_data_and_fails_over(package, tmp_path):
         shell(first, "clusterctl cluster stop --yes --wait")
         cluster.on_all("systemctl stop clusterd")
         cluster.on_all("apt-get install --yes /lab/next.deb")
-        cluster.on_all("systemctl start clusterd")
+        for host in cluster.rack.hosts:  # The old guard and runner are still there.
+            cluster.power_off(host)
+            host.power_on()
+            host.reconnect()
+            cluster.holders.watch(host.name, host.pid)
+            host.await_boot()
         for host in cluster.rack.hosts:
             shell(first, f"clusterctl wait {host.name} --for online")
         shell(first, "clusterctl cluster upgrade finalize --yes --wait")

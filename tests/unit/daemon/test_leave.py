@@ -86,6 +86,9 @@ class FakeEngine:
         self.done.append(command)
         return self.replies.get(type(command), Accepted(index=9))
 
+    def remove_runtime_files(self) -> None:
+        self.done.append("cleaned")
+
     def release_exclusive(self) -> None:
         self.done.append("released")
 
@@ -100,10 +103,10 @@ def test_leave_drains_then_releases_then_removes() -> None:
     reply = _depart(engine)
 
     assert isinstance(reply, Accepted)
-    hold, waited, released, removal = engine.done
+    hold, *steps, removal = engine.done
     assert isinstance(hold, SetHold)
     assert (hold.hold.kind, hold.hold.node) == (HoldKind.STANDBY, N1)
-    assert (waited, released) == ("waited", "released")
+    assert steps == ["waited", "cleaned", "released"]
     assert isinstance(removal, RemoveMember)
     assert (removal.node, removal.author) == (N1, "alice")
 

@@ -99,6 +99,12 @@ class Site:
         )
         return former.path(f"/proc/{unit.split()[-1]}")
 
+    def kill_guard(self, host, process):
+        """Check that the next guard kills a frozen process."""
+        assert "clusterd-frozen" in (process / "cgroup").read_text()
+        shell(host, "pkill -KILL -f '[c]lusterd.guard'")
+        wait_until("the kill", lambda: not process.exists())
+
     def reconnect(self, former):
         """Check that the former writers have not written since their successors."""
         former.reconnect()

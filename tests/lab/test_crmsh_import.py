@@ -10,6 +10,7 @@ from tests.lab.debian import can_install_packages
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(not can_install_packages(), reason="needs root on Debian"),
 ]
 

@@ -13,6 +13,7 @@ from tests.lab.systemd_host import TREE, can_boot_systemd, ctl, install, systemd
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.variation,
     pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
 ]
 

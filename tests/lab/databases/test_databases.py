@@ -143,6 +143,7 @@ def crash_a_primary_with_a_full_disk(site):
     shell(former, "until clusterctl status | grep -q 'is full'; do sleep 1; done")
 
 
+@pytest.mark.variation
 @pytest.mark.long_except("mysql-5")
 @pytest.mark.parametrize(
     ("name", "may_lose"), [("pgsql", 0), ("heartbeat-galera", 0), ("mysql", 5)]

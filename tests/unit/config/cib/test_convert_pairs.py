@@ -42,7 +42,7 @@ def test_bare_pair_starts_only_the_resources_that_may_run_twice() -> None:
     resources = (
         f'<group id="store">{primitive("files", "Filesystem")}'
         f"{primitive('ip2')}</group>"
-        f'<clone id="db">{promotable}{primitive("sql", "pgsql")}</clone>'
+        f'<clone id="db">{promotable}{primitive("sql", "Stateful")}</clone>'
         f'<clone id="proxies">{primitive("proxy", "nginx")}</clone>'
         f"{primitive('db-ip')}{primitive('app', 'tomcat')}"
     )

@@ -37,6 +37,8 @@ class Record:
     """Not stored: the node that an operator has chosen, even if it lacks commits."""
     outdated: Nodes = frozenset()
     """The servers of which the record is no longer true; see `mark_outdated`."""
+    is_moving: bool = False
+    """Not stored: an operator's `move` of the promoted role is in progress."""
 
     def is_covered_by(self, servers: Nodes) -> bool:
         """Tell whether the most advanced of these servers has every commit."""
@@ -91,6 +93,8 @@ def read_record() -> Record:
         available=frozenset(values["available"].split()),
         forced=frozenset(values["forced"].split()),
         outdated=frozenset(values.get("outdated", "").split()),
+        # COMPAT(0.6.0): its daemon does not say.
+        is_moving=values.get("moves") != "0",
     )
 
 

@@ -373,6 +373,55 @@ def test_demotion_records_only_the_replicas_that_have_all_writes(site):
 
 
 @pytest.mark.variation
+@pytest.mark.parametrize(("moves", "successors"), [(0, {"n2", "n3"}), (1, set())])
+def test_primary_that_is_cut_off_gives_way_unless_it_is_moved(site, moves, successors):
+    site.cluster.set_available(*NODES, moves=moves)
+    port = reserve_port()
+    with (
+        socket.create_server(("127.0.0.1", port), backlog=0),
+        socket.create_connection(("127.0.0.1", port)),  # Later ones get no answer.
+        site.suspended("n2", "n3"),
+    ):
+        own = site.parameters["members"].split()[0]
+        site.parameters["members"] = f"{own} n2=127.0.0.1:{port} n3=127.0.0.1:{port}"
+        assert site.cli("n1", "set", "second", "1") == "OK"
+        site.must("demote", "n1")
+
+    assert site.recorded("synchronous") == successors
+
+
+@pytest.mark.variation
+def test_replicas_succeed_a_stuck_primary_that_had_to_be_killed(new_site):
+    site = new_site
+    site.configure(SNAPSHOTS + "busy-reply-threshold 100\n")
+    site.bootstrap()
+    script = "redis.call('set', 'stuck', '1') while true do end"
+    with ThreadPoolExecutor() as pool:
+        pool.submit(site.cli, "n1", "eval", script, "0")
+        site.wait("the script", lambda: "BUSY" in site.cli("n1", "ping"))
+        assert site.run("n1", "demote", timeout=15).code == 0
+
+    assert site.recorded("synchronous") == {"n2", "n3"}
+
+
+@pytest.mark.variation
+def test_server_without_persistence_leaves_the_snapshot_of_another_alone(new_site):
+    site = new_site
+    site.configure(NO_PERSISTENCE)
+    site.alone()
+    site.must("start", "n1")
+    site.must("promote", "n1")
+    site.write("n1", "first")
+    (foreign := site.data("n1") / "dump.rdb").write_text("of another server")
+
+    for action in ("demote", "stop", "start", "promote"):
+        site.must(action, "n1")
+
+    assert site.holders("first") == {"n1"}
+    assert foreign.read_text() == "of another server"
+
+
+@pytest.mark.variation
 def test_leaving_primary_waits_for_a_replica_that_has_stalled(site):
     site.cluster.set_available("n2", "n3")
     with ThreadPoolExecutor() as pool:

@@ -38,6 +38,7 @@ class _Replication(TypedDict):
     outdated: list[str]
     available: list[str]
     forced: list[str]
+    moves: int
 
 
 @methods.add("replication", Role.READ)
@@ -45,7 +46,8 @@ async def read_replication(context: RequestContext, *, resource: str) -> _Replic
     """Return a promotable clone's replication record; revision 0 if it has none.
 
     `available` are its online nodes that are neither banned nor in standby. `forced`
-    has the target of a `move --override outdated`.
+    has the target of a `move --override outdated`, and `moves` counts all moves in
+    progress.
     """
     state = context.state()
     clone, agent = _clone_and_agent(state, resource)
@@ -65,6 +67,7 @@ async def read_replication(context: RequestContext, *, resource: str) -> _Replic
         "outdated": list(record.outdated),
         "available": sorted(online - leaving_nodes(state, clone)),
         "forced": sorted(forced_promotions(state, clone)),
+        "moves": sum(each.resource == clone.name for each in state.status.moves),
     }
 
 

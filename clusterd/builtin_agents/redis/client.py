@@ -22,6 +22,10 @@ class NotListening(NoResponse):
     """The host refuses the connection, so no server runs there."""
 
 
+class Unreachable(NoResponse):
+    """The host does not even refuse the connection."""
+
+
 class ErrorReply(Failed):
     """The server has refused a command; `kind` is the error's first word."""
 
@@ -47,7 +51,7 @@ class Client:
         except ConnectionRefusedError as error:
             raise NotListening(error.strerror or str(error)) from error
         except OSError as error:
-            raise NoResponse(error.strerror or str(error)) from error
+            raise Unreachable(error.strerror or str(error)) from error
         self._socket = socket.socket(fileno=connection.detach())
         self._socket.settimeout(seconds)
         self._stream = self._socket.makefile("rb")

@@ -12,13 +12,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from clusterd.builtin_agents.redis.client import ErrorReply
-from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
+from clusterd.builtin_agents.redis.instance import NOWHERE, Instance, run_as
 from clusterd.ocf.faults import BadArguments, Failed
 from clusterd.ocf.launch import make_folder, owner, write_secret
 from clusterd.ocf.memory import Memory
 
 _DIRECTIVE = re.compile(
-    r"\s*(include|dir|save|appendonly|logfile|unixsocket|aclfile|user)\s", re.IGNORECASE
+    r"\s*(include|dir|dbfilename|save|appendonly|logfile|unixsocket|aclfile|user)\s",
+    re.IGNORECASE,
 )
 _SOCKET_DIRECTORY = re.compile(r"(?:/var)?(/run/(?:redis|valkey)[^/]*)/[^/]+")
 """The server's account can edit its configuration, so no other directory is created."""
@@ -34,6 +35,7 @@ class Configuration(NamedTuple):
     directory: str = "."
     directory_line: str = ""
     """The file and line of the last `dir`."""
+    dbfilename: str = "dump.rdb"
     has_snapshots: bool = True
     has_append_only_file: bool = False
     logfile: str = ""
@@ -49,6 +51,8 @@ class Configuration(NamedTuple):
             if name == "dir":
                 directory = str(Path(found.directory, value))
                 found = found._replace(directory=directory, directory_line=place)
+            elif name == "dbfilename":
+                found = found._replace(dbfilename=value)
             elif name == "save":
                 found = found._replace(has_snapshots=bool(value))
             elif name == "appendonly":
@@ -128,8 +132,11 @@ def is_writable(directory: str, user: str) -> bool:
     return not uid or bool(found.st_mode & (0o200 if found.st_uid == uid else 0o022))
 
 
-def prepare_start(instance: Instance, site: Configuration) -> str:
-    """Create what the server needs, and return its file's path. Raises Failed."""
+def prepare_start(instance: Instance, site: Configuration, *, is_first: bool) -> str:
+    """Create what the server needs, and return its file's path. Raises Failed.
+
+    `is_first`: the resource has never had a primary.
+    """
     user, password = instance.user, _quoted(instance.password)
     lines = [
         f"include {_quoted(site.path)}",
@@ -151,6 +158,12 @@ def prepare_start(instance: Instance, site: Configuration) -> str:
         with suppress(OSError):  # Redis reports a missing directory.
             if not is_writable(site.directory, user):
                 raise Failed(f"user `{user}` cannot write to {site.directory}")
+    if not site.is_persistent:  # Such servers can share a directory.
+        name = f"clusterd-{instance.call.instance.partition(':')[0]}.rdb"
+        lines.append(f"dbfilename {_quoted(name)}")
+        saved = site.resolve(site.dbfilename)
+        if is_first and site.directory.startswith("/") and Path(saved).exists():
+            run_as(instance.call, user, "cp", "-u", saved, site.resolve(name))
     if socket := _SOCKET_DIRECTORY.fullmatch(site.unixsocket):
         make_folder(socket[1], user)
     write_secret(instance.call.file("conf"), "\n".join(lines) + "\n", user)

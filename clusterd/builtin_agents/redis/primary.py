@@ -6,7 +6,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from math import inf
 
-from clusterd.builtin_agents.redis.client import KEY, Client, ErrorReply
+from clusterd.builtin_agents.redis.client import KEY, Client, ErrorReply, Unreachable
 from clusterd.builtin_agents.redis.instance import NOWHERE, Instance
 from clusterd.builtin_agents.redis.positions import (
     NONE,
@@ -196,9 +196,24 @@ def demote(instance: Instance, client: Client) -> None:
         with suppress(Failed):
             record = read_record()
     complete = _await_replicas(instance, client, record)
-    record_demotion(instance, complete, final.serial, client.server())
+    if complete or not _is_cut_off(instance, record):
+        record_demotion(instance, complete, final.serial, client.server())
     client.call("REPLICAOF", *NOWHERE)
     client.call("CLIENT", "UNPAUSE")
+
+
+def _is_cut_off(instance: Instance, record: Record) -> bool:
+    """Tell whether a loss of its network, and no operator, has caused this demotion.
+
+    Its last writes are then lost as after a crash, so that the replicas can serve.
+    """
+    if record.is_moving or instance.node not in record.available:
+        return False
+    replicas = record.synchronous & record.available
+    _, errors = instance.servers(replicas)
+    return bool(replicas) and all(
+        isinstance(errors.get(each), Unreachable) for each in replicas
+    )
 
 
 def _end_writes(instance: Instance, client: Client) -> Position:

@@ -57,6 +57,7 @@ cd "${0%/*}/../memory" && exec 9>>.lock && flock 9 || exit 102
 if [ $# = 0 ]; then
     cat .record
     for key in available forced; do echo "$key=$(cat ".$key" 2>/dev/null)"; done
+    echo "moves=$(cat .moves 2>/dev/null || echo 0)"
 elif grep -qx "$1" .record; then
     revision=$((${1#revision=} + 1)) && shift
     printf '%s\\n' "revision=$revision" "$@" >.record
@@ -107,8 +108,9 @@ class Cluster:
         """Delete a cluster attribute."""
         (self._memory / name / _CLUSTER).unlink(missing_ok=True)
 
-    def set_available(self, *nodes: str, forced: str = "") -> None:
-        """Set `available` and `forced` of the replication record."""
+    def set_available(self, *nodes: str, forced: str = "", moves: int = 0) -> None:
+        """Set `available`, `forced` and `moves` of the replication record."""
+        (self._memory / ".moves").write_text(str(moves))
         (self._memory / ".available").write_text(" ".join(nodes))
         (self._memory / ".forced").write_text(forced)
 

@@ -260,7 +260,10 @@ def test_neither_a_split_nor_an_empty_directory_gives_up_a_queue(
     for each in start_together(empty):
         assert (each.code, "no member has data, but" in each.reason) == (2, True)
 
-    start_all([second])  # The step that the first refusal names.
+    waiting = second.run("start", timeout=15)
+    assert "which may have newer data" in waiting.reason
+    assert second.run("force-boot", timeout=60).code == 0  # As the refusal says.
+    start_all([second])
     assert [client(second, "consume", e) for e in ("new", "orders")] == [["0"]] * 2
 
 

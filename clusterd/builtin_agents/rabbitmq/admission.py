@@ -31,7 +31,7 @@ from clusterd.ocf.safe_files import replace_file
 
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
 POLL_INTERVAL = 0.5
 """Polling interval in seconds for the other members' states."""
@@ -39,6 +39,8 @@ REPORT_TIMEOUT = 5.0
 """Seconds for which a node that could start first waits for the others' states."""
 _CLAIM = "+"
 """Ends the published list of a node that starts first."""
+_FAILED = "!"
+"""Ends the published list of a node that was to start first, but could not."""
 
 
 class Admission:
@@ -64,6 +66,7 @@ class Admission:
         self._orders = Board(call, "rabbitmq-order", suffix="order")
         self._unshared_file = f"{node.directory}.unshared-queues"
         self._drop_file = f"{node.directory}.drop-queues"
+        self._was_refused = os.access(self._unshared_file, os.F_OK)
         self._is_blank = not node.has_data
         self._ran_with = self._read_ran_with()
         self._has_ended_together = False
@@ -95,18 +98,25 @@ class Admission:
         remove(self._drop_file)
         return plan
 
-    def finish(self) -> None:
-        """Keep a start that has failed from deciding about the next one."""
-        if self._has_forced:
-            remove(self._node.force_load)
+    def finish(self, *, has_started: bool) -> None:
+        """After a failed start, let another node start first."""
+        if not self._has_forced:
+            return
+        remove(self._node.force_load)
+        if not has_started:
+            try:
+                self._orders.tell(",".join(self._ran_with) + _FAILED)
+            except Failed as error:
+                log_warning(str(error))
 
     def _read_ran_with(self) -> list[str]:
         """Return the members that ran when this node ended; empty if unknown."""
         if not (nodes := self._node.ran_with()):
             return []
-        files = (self._node.force_load, self._unshared_file)
-        if any(os.access(each, os.F_OK) for each in files):
+        if os.access(self._node.force_load, os.F_OK):
             return [self._here]
+        if self._was_refused:  # The others have served on without it.
+            return list(self._nodes)
         return [e for e in self._nodes if e == self._here or self._nodes[e] in nodes]
 
     def _publish_order(self, *, has_claim: bool) -> None:
@@ -122,7 +132,7 @@ class Admission:
             return StartPlan()
         if silent:
             member, why = next(iter(silent.items()))
-            is_apart = self._ran_with and silent.keys().isdisjoint(self._ran_with)
+            is_apart = self._is_apart_from(silent)
             # Such a node would start with its own tables, and serve beside the others.
             if self._is_blank or (is_apart and any(silent.values())):
                 return StartPlan(wait=f"waiting for {member}: {why or 'it is paused'}")
@@ -141,6 +151,11 @@ class Admission:
             self._here,
             list(self._nodes),
             reports,
+            failed={
+                name: _parse_report(DATA, order)
+                for name, order in orders.items()
+                if order.endswith(_FAILED) and name not in states
+            },
             has_lost=has_lost,
             is_patient=time.monotonic() < until,
         )
@@ -194,9 +209,13 @@ class Admission:
         Otherwise a queue that they lack was deleted while this node was stopped. After
         a power failure of several nodes, each has only its own changes for certain.
         """
-        ran_with = {self._nodes[each] for each in self._ran_with}
-        is_apart = bool(ran_with) and ran_with.isdisjoint(self.sides)
-        return is_apart or self._has_ended_together
+        running = [name for name, node in self._nodes.items() if node in self.sides]
+        return self._is_apart_from(running) or self._has_ended_together
+
+    def _is_apart_from(self, members: "Iterable[str]") -> bool:
+        """Return whether this node is known to have run on without these members."""
+        ran_with = set(self._ran_with)
+        return self._was_refused or (bool(ran_with) and ran_with.isdisjoint(members))
 
     def _require_shared_queues(self) -> None:
         if os.access(self._drop_file, os.F_OK):
@@ -213,9 +232,10 @@ class Admission:
             resource = self._call.instance.partition(":")[0]
             raise BadArguments(
                 f"joining {others} would drop queues that only this node has:"
-                f" {name_some(dropped)}. To keep them, stop RabbitMQ on {others}, so"
-                " that this node starts first; to give them up, run `touch"
-                f" {self._drop_file}`. Then run `clusterctl cleanup {resource}`"
+                f" {name_some(dropped)}. To keep them, stop RabbitMQ on {others}, and"
+                " run the action `force-boot` here, which loses the newer users and"
+                f" bindings there; to give them up, run `touch {self._drop_file}`."
+                f" Then run `clusterctl cleanup {resource}`"
             )
 
     def _require_no_former_data(self) -> None:
@@ -235,7 +255,7 @@ class Admission:
 
 
 def _parse_report(state: str, order: str) -> Report:
-    ran_with = [each for each in order.removesuffix(_CLAIM).split(",") if each]
+    ran_with = [each for each in order.rstrip(_CLAIM + _FAILED).split(",") if each]
     return Report(state, ran_with, has_claim=order.endswith(_CLAIM))
 
 

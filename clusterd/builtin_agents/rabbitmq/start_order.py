@@ -51,6 +51,7 @@ def plan_start(
     members: "Sequence[str]",
     reports: "Mapping[str, Report]",
     *,
+    failed: "Mapping[str, Report] | None" = None,
     has_lost: bool = False,
     is_patient: bool = False,
 ) -> StartPlan:
@@ -58,7 +59,9 @@ def plan_start(
 
     `has_lost`: its data lists nodes that are no longer members, which the first node
     must forget. `is_patient`: absent members may still report in a moment. In both
-    cases, and without data, the node waits for all reports.
+    cases, and without data, the node waits for all reports. `failed` has the last
+    reports of the nodes that could not start first; nobody waits for those that did not
+    run longer.
     """
     own = reports[here]
     with_data = [e for e in members if e in reports and reports[e].state == DATA]
@@ -73,11 +76,18 @@ def plan_start(
             " there"
         )
     if own.state == DATA and is_ordered:
-        return _plan_with_mnesia(here, {each: reports[each] for each in with_data})
+        known = {e: _without(failed or {}, e, reports[e]) for e in with_data}
+        return _plan_with_mnesia(here, known)
     first = (with_data or members)[0]
     if first == here:
         return StartPlan(is_first=True)
     return StartPlan(wait=f"waiting for {first} to start RabbitMQ first")
+
+
+def _without(failed: "Mapping[str, Report]", node: str, report: Report) -> Report:
+    """Return a node's report without the failed nodes that ended together with it."""
+    together = {name for name, each in failed.items() if node in each.ran_with}
+    return Report(report.state, report.ran_with - together, has_claim=report.has_claim)
 
 
 def _plan_with_mnesia(here: str, reports: "Mapping[str, Report]") -> StartPlan:

@@ -13,7 +13,7 @@ from scripts.lab.rack import call
 from tests.agents.programs import RABBITMQ, RABBITMQ_LOGIN
 from tests.lab.databases.brokers import client, status, wait
 from tests.lab.howto.debian_cluster import debian_hosts, form_cluster
-from tests.lab.howto.page import shell
+from tests.lab.howto.page import section, shell
 
 pytestmark = [
     pytest.mark.lab,
@@ -30,6 +30,9 @@ for each in erl epmd escript; do
     [ ! -e {RABBITMQ}/$each ] || ln -sf {RABBITMQ}/$each /usr/bin/
 done
 """
+
+
+KEEP_QUEUES = section("run-rabbitmq.md").split("To keep the queues")[1].split("\n\n")[1]
 
 
 @contextmanager
@@ -121,8 +124,7 @@ def test_two_members_split_and_keep_the_queues_of_both_sides(tmp_path):
 
         assert "only this node has: n2 in /" in shell(n1, "clusterctl status || true")
         assert len(outside("consume", n1.address, "n1")) == 5
-        shell(n1, "clusterctl resource ban mq n1 --yes")
-        shell(n1, "clusterctl cleanup rabbitmq --wait")
+        shell(n2, KEEP_QUEUES)
         assert len(outside("consume", n2.address, "n2")) == 5
 
 

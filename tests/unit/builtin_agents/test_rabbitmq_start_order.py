@@ -76,3 +76,11 @@ def test_wait_names_the_absent_node_and_the_override():
     wait = plan_start("a", MEMBERS, parse("a=abc b=bc")).wait
 
     assert wait == "waiting for c, which may have newer data (see action `force-boot`)"
+
+
+@pytest.mark.parametrize(
+    ("reports", "failed", "first"),
+    [("b=abc c=abc", "a=abc", "b"), ("b=abc c=abc", "a=a", ""), ("c=abc", "a=abc", "")],
+)
+def test_node_that_cannot_start_is_awaited_only_if_it_ran_last(reports, failed, first):
+    assert launched(parse(reports), failed=parse(failed)) == first

@@ -4,7 +4,6 @@ Each database runs on the package, with the how-to's file and with the distribut
 """
 
 import contextlib
-import json
 import shlex
 import threading
 import time
@@ -13,6 +12,7 @@ import pytest
 import yaml
 
 from tests.lab.databases import faults
+from tests.lab.databases.kinds import ALL
 from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.shipped import DATABASES
 from tests.lab.databases.site import running_site
@@ -139,39 +139,25 @@ def test_reboot_while_replicas_lag(site):
     assert_nothing_lost(site)
 
 
-def hide_data(site, hosts):
-    """Empty the data directories of stopped servers, as a missing mount would."""
-    data = site.database.data
-    script = (
-        f"rm -rf /srv/kept; cp -a {data} /srv/kept; find {data}/ -mindepth 1 -delete"
-    )
-    site.hosts.on_all(script, [each.name for each in hosts])
-
-
-def test_empty_data_directory_on_the_last_primary(site):
-    primary = site.primary()
-    shell(primary, "clusterctl resource stop db --yes --wait")
-
-    hide_data(site, [primary])
-    shell(primary, "clusterctl resource start db --yes --no-wait")
-
-    assert_nothing_lost(site)
-
-
-def test_empty_data_directories_on_all_members(site):
+@pytest.mark.parametrize("is_on_all", [False, True], ids=["one", "all"])
+def test_empty_data_directories(site, is_on_all):
+    """The database serves with every write, or else waits until its data is back."""
     host, data = site.primary(), site.database.data
+    names = ALL if is_on_all else [host.name]
+    empty = f"find {data}/ -mindepth 1 -delete"
     shell(host, "clusterctl resource stop db --yes --wait")
-    with site.paused_writer() as before:
-        hide_data(site, site.hosts.rack.hosts)
+    site.hosts.on_all(f"rm -rf /srv/kept; cp -a {data} /srv/kept; {empty}", names)
+    began = time.monotonic()
 
     shell(host, "clusterctl resource start db --yes --no-wait")
     time.sleep(WATCH_SECONDS)
 
-    status = json.loads(shell(host, "clusterctl status -o json || true"))
-    assert status["health"] == "FAILED"
-    with site.paused_writer() as now:
-        assert now == before
-    shell(host, "clusterctl resource stop db --yes --wait")
-    site.hosts.on_all(f"find {data}/ -mindepth 1 -delete; cp -a /srv/kept/. {data}/")
-    shell(host, "clusterctl cleanup db; clusterctl resource start db --yes --no-wait")
+    if site.seconds_served(began):
+        assert not is_on_all
+    else:
+        status = shell(host, "clusterctl status || true")
+        shell(host, "clusterctl resource stop db --yes --wait")
+        site.hosts.on_all(f"{empty}; cp -a /srv/kept/. {data}/", names)
+        shell(host, "clusterctl cleanup db; clusterctl resource start db --no-wait")
+        assert "FAILED" in status.partition("\n")[0], status
     assert_nothing_lost(site)

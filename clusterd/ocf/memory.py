@@ -65,8 +65,15 @@ class Memory:
             return ""
         return (
             f"no member has data, but there was some in {', '.join(locations)}; mount"
-            " or restore it, or allow an empty database with: clusterctl node attr"
-            f" unset {this_node(self._call)} {self._prefix}data --kind cluster"
+            f" or restore it, or allow an empty database with: {self.forget_command}"
+        )
+
+    @property
+    def forget_command(self) -> str:
+        """The command with which an operator accepts that missing data is lost."""
+        name = f"{self._prefix}data"
+        return (
+            f"clusterctl node attr unset {this_node(self._call)} {name} --kind cluster"
         )
 
     def _store_once(self, key: str, value: str, store: "Callable[[], None]") -> None:

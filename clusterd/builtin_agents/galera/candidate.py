@@ -171,13 +171,15 @@ class Candidate:
             )
         peers = [reports[each.name] for each in others]
         if all(each.state == NON_PRIMARY for each in peers):
-            cut_off = ", ".join(
+            cut_off = [
                 f"{each.member.name} on TCP port {each.port}"
                 for each in peers
                 if unreachable_ports(each.member, [each.port])
-            )
-            if cut_off:  # Galera restores the component once they all meet again.
-                return Outage(f"{LOST_MAJORITY}; it cannot reach {cut_off}")
+            ]
+            # Galera restores the component only once they all meet again, but a
+            # majority can serve after an election.
+            if 2 * len(cut_off) >= len(self._members):
+                return Outage(f"{LOST_MAJORITY}; it cannot reach {', '.join(cut_off)}")
         return Outage(LOST_MAJORITY, is_certain=True)
 
     def cluster_history(self) -> str:
@@ -329,12 +331,26 @@ class Candidate:
             return ElectionResult("", why)
         if chosen is None or chosen.position is None:
             return result
+        if chosen.position.note != "last" and (why := self._lost_data(reports)):
+            return ElectionResult("", why)
         uuid, history = chosen.position.uuid, _history_after_bootstrap(chosen, reports)
         for each in reports.values():
             if why := _divergence(each, uuid, history):
                 why = f"{result.node} has the highest seqno, but {why}; {KEEP_ONE}"
                 return ElectionResult("", why)
         return result
+
+    def _lost_data(self, reports: "Mapping[str, Report]") -> str:
+        """Name the members whose data is gone, and may have had the last commits."""
+        empty = [name for name, each in reports.items() if each.state == EMPTY]
+        memory = Memory(self._call)
+        places = memory.data_locations() if empty else []
+        if not (lost := [e for e in places if e.partition(":")[0] in empty]):
+            return ""
+        return (
+            f"the data in {', '.join(lost)} is missing, and may have had the last"
+            f" commits; mount or restore it, or give them up with: {memory.forget_command}"
+        )
 
 
 def choose_donors(joiner: str, serving: "Sequence[Report]") -> str:

@@ -94,12 +94,11 @@ class Settings:
 
     @property
     def directories(self) -> list[str]:
-        """The other directories that the server writes to; some may be empty."""
+        """The other directories in which a commit needs space; some may be empty."""
         return [
             self.value("innodb-data-home-dir"),
             self.value("innodb-log-group-home-dir"),
             os.path.dirname(self.value("log-bin")),
-            *self.value("tmpdir").split(":"),
         ]
 
     def socket(self, default: str) -> str:

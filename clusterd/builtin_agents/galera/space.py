@@ -23,16 +23,18 @@ class Space:
 
     def __init__(self, call: Call) -> None:
         self._path = call.file("directories")
+        self._temporary = call.file("tmpdir")
 
     @property
     def is_recorded(self) -> bool:
         """Whether the directories are known."""
         return os.path.exists(self._path)
 
-    def record(self, datadir: str, *others: str) -> None:
+    def record(self, datadir: str, *others: str, tmpdir: str = "") -> None:
         """Remember the directories; `others` may be empty or relative to `datadir`."""
         paths = (os.path.normpath(os.path.join(datadir, e)) for e in ("", *others))
         write_file(self._path, "\n".join(dict.fromkeys(paths)))
+        write_file(self._temporary, tmpdir)
 
     def shortage(self) -> str:
         """Name a file system that lacks the room to start and keep running; else "".
@@ -48,7 +50,7 @@ class Space:
 
     def explain(self, symptom: str) -> str:
         """Put a shortage of space, which is the likely cause, before a symptom."""
-        cause = self.shortage()
+        cause = self.shortage() or unwritable(*read_text(self._temporary).split(":"))
         is_named = "the file system of " in symptom
         return f"{cause}; {symptom}" if cause and not is_named else symptom
 

@@ -380,6 +380,23 @@ def test_frozen_server_fails(nodes):
 
 @pytest.mark.long
 @THREE_MEMBERS
+def test_majority_that_meets_again_does_not_wait_for_the_third(nodes):
+    first, second, third = nodes
+    form(nodes)
+    with firewall(third, "5567 drop"), ExitStack() as stack:
+        shell(third, "nft add rule inet t c tcp sport 5567 drop")
+        for each in (first, second):
+            stack.enter_context(firewall(each, "5567 drop"))
+        wait("the split", lambda: components(nodes) == {"non-Primary"})
+        for each in nodes:
+            monitor(each)
+        stack.close()
+
+        await_monitor(first, 9, "quorum lost")
+
+
+@pytest.mark.long
+@THREE_MEMBERS
 def test_members_without_a_majority_stop_only_if_an_election_would_help(board, nodes):
     first, second, third = nodes
     form(nodes)

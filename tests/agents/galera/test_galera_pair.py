@@ -267,6 +267,24 @@ def test_no_empty_database_replaces_missing_data(site, nodes):
 
 
 @pytest.mark.variation
+def test_no_member_bootstraps_without_the_data_of_the_last_one(site, nodes):
+    board, (first, second) = site
+    for each in (second, first):
+        must(each, "stop")
+    (home(first) / "data").rename(home(first) / "away")
+    for each in nodes:
+        must(each, "start")
+
+    assert board.to_promote() == set()
+    assert "may have had the last commits" in monitor(second)[1]
+
+    (home(first) / "away").rename(home(first) / "data")
+    for action in ("stop", "start", "promote"):
+        for each in nodes:
+            must(each, action)
+
+
+@pytest.mark.variation
 def test_data_that_galera_has_refused_as_ahead_stays_refused(nodes):
     """Galera itself would accept it, once the cluster has passed its seqno."""
     second, data = nodes[1], home(nodes[1]) / "data"

@@ -349,7 +349,8 @@ class Candidate:
             return ""
         return (
             f"the data in {', '.join(lost)} is missing, and may have had the last"
-            f" commits; mount or restore it, or give them up with: {memory.forget_command}"
+            " commits; mount or restore it, or give them up with:"
+            f" {memory.forget_command}"
         )
 
 

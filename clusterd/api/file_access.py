@@ -1,6 +1,6 @@
 """Give a version of a managed file a mode and an owner that expose nothing."""
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 from clusterd.api.context import RequestContext
@@ -14,7 +14,7 @@ from clusterd.model.file_access import (
     mode_in_place_of,
 )
 from clusterd.model.format_changes import FILE_ACCESS_FORMAT
-from clusterd.model.managed_file import FileVersion
+from clusterd.model.managed_file import FileVersion, ManagedFile
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.local.file_reports import FileQuery, LocalFile
@@ -25,17 +25,33 @@ LocalFiles = Mapping[NodeName, LocalFile]
 
 
 async def local_files(
-    context: RequestContext, name: str, after: Replicated
-) -> LocalFiles:
-    """Ask the online nodes that have the file in `after` what is at its path now."""
+    context: RequestContext, names: Collection[str], after: Replicated
+) -> dict[str, LocalFiles]:
+    """Ask the online nodes that have these files in `after` what is there now."""
     stamps = await stamps_by_node(after)
-    queries = {
-        each.name: FileQuery(described=(name,))
-        for each in after.hosts
-        if each.state is MemberState.ONLINE and name in stamps[each.name]
-    }
+    queries = {}
+    for each in after.hosts:
+        described = tuple(name for name in names if name in stamps[each.name])
+        if described and each.state is MemberState.ONLINE:
+            queries[each.name] = FileQuery(described=described)
     found = await inspect_files(context.backend, queries)
-    return {each.node: each.local[name] for each in found if name in each.local}
+    return {
+        name: {each.node: each.local[name] for each in found if name in each.local}
+        for name in names
+    }
+
+
+def require_answers(name: str, files: LocalFiles, state: Replicated, hint: str) -> None:
+    """Raise RequestRefusedError unless each online full member is in `files`."""
+    silent = [
+        each.name
+        for each in state.hosts
+        if each.state is MemberState.ONLINE and not each.is_remote
+        if each.name not in files
+    ]
+    # COMPAT(0.6.0): An old daemon refuses the query.
+    if silent and state.format >= FILE_ACCESS_FORMAT:
+        raise not_safe(f"{abbreviate(silent)} did not say who may read {name}", hint)
 
 
 def first_access(
@@ -51,16 +67,8 @@ def first_access(
     It is that of the least readable local file, or without one that of `source`.
     `has_owner`: the request names the owner. Raises RequestRefusedError.
     """
-    silent = [
-        each.name
-        for each in state.hosts
-        if each.state is MemberState.ONLINE and not each.is_remote
-        if each.name not in files
-    ]
-    # COMPAT(0.6.0): An old daemon refuses the query.
-    if silent and state.format >= FILE_ACCESS_FORMAT:
-        text = f"{abbreviate(silent)} did not say who may read {name}"
-        raise not_safe(text, "repeat the command, or give --mode and --owner")
+    hint = "repeat the command, or give --mode and --owner"
+    require_answers(name, files, state, hint)
     existing = [each.access for each in files.values() if each.access]
     if not existing:
         return source
@@ -78,10 +86,15 @@ def later_access(version: FileVersion, files: LocalFiles, *, is_new: bool) -> Ac
     on any node if the content `is_new`, and otherwise on all.
     """
     existing = [each.access for each in files.values() if each.access]
-    narrower = [each for each in existing if each.reach < version.access.reach]
+    narrower = [each for each in existing if _is_narrower(each, version.access)]
     if narrower and (is_new or len(narrower) == len(existing)):
         return least_readable(narrower)[0]
     return version.access
+
+
+def _is_narrower(access: Access, other: Access) -> bool:
+    is_part = other.has_readers_beyond(access) and not access.has_readers_beyond(other)
+    return is_part or access.reach < other.reach
 
 
 def refuse_exposure(name: str, mode: int, source_mode: int, files: LocalFiles) -> None:
@@ -102,8 +115,27 @@ def refuse_exposure(name: str, mode: int, source_mode: int, files: LocalFiles) -
         raise not_safe(text, hint)
 
 
-def without_new_readers(earlier: FileVersion, current: FileVersion) -> FileVersion:
-    """Return a version to go back to, with the current access if that is narrower."""
-    if earlier.access.reach > current.access.reach:
-        return earlier.with_access(current.access)
-    return earlier
+def without_new_readers(
+    earlier: FileVersion, managed: ManagedFile | None, files: LocalFiles
+) -> FileVersion:
+    """Return a version to go back to, with an access that gives its path no new reader.
+
+    `managed` is what the cluster has for that path now, and `files` what the nodes have.
+    """
+    access = earlier.access
+    if managed is not None:
+        access = access.limited_to(managed.current.access)
+    for each in files.values():
+        if each.access is not None:
+            access = access.limited_to(each.access)
+    # An account without a name cannot be looked up on the nodes.
+    owner, group = ("root" if e.isdigit() else e for e in (access.owner, access.group))
+    return earlier.with_access(replace(access, owner=owner, group=group))
+
+
+def kept_access_warning(name: str, earlier: FileVersion, written: FileVersion) -> str:
+    """Say that `without_new_readers` has changed the access of a version."""
+    return (
+        f"{name} stays {written.access}, although that version was {earlier.access};"
+        " `file install` with --mode and --owner changes that"
+    )

@@ -3,21 +3,42 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from clusterd.api.file_access import without_new_readers
+from clusterd.api.context import RequestContext
+from clusterd.api.file_access import (
+    kept_access_warning,
+    local_files,
+    require_answers,
+    without_new_readers,
+)
+from clusterd.api.preview import simulate_commands
 from clusterd.api.responses import DifferenceDocument
 from clusterd.config.diff import Change, ChangeKind, diff
+from clusterd.state.command import Restore
 from clusterd.state.files import find_file
 from clusterd.state.replicated import Replicated
 
 
-def with_current_access(saved: Replicated, state: Replicated) -> Replicated:
-    """Return the state of a backup; a file that is more private now stays so."""
-    files = []
-    for each in saved.files:
-        now = find_file(state, each.name) or each
-        version = without_new_readers(each.current, now.current)
+async def with_current_access(
+    context: RequestContext, command: Restore, state: Replicated
+) -> tuple[Restore, list[str]]:
+    """Return a restore that gives no file a new reader, and warnings that name them.
+
+    Raises RequestRefusedError.
+    """
+    paths = [each.name for each in command.saved.files if not each.is_agent]
+    if not paths:
+        return command, []
+    found = await local_files(context, paths, simulate_commands(state, [command]))
+    files, warnings = [], []
+    for each in command.saved.files:
+        name, version = each.name, each.current
+        if name in found:
+            require_answers(name, found[name], state, "repeat the command")
+            version = without_new_readers(version, find_file(state, name), found[name])
+        if version != each.current:
+            warnings.append(kept_access_warning(name, each.current, version))
         files.append(replace(each, current=version))
-    return replace(saved, files=tuple(files))
+    return replace(command, saved=replace(command.saved, files=tuple(files))), warnings
 
 
 def restore_changes(
@@ -53,7 +74,9 @@ def _file_changes(before: Replicated, after: Replicated) -> Iterator[Change]:
     for name in sorted({*old, *new}):
         subject = "file" if name.startswith("/") else "agent"
         if name not in old:
-            yield Change(kind=ChangeKind.ADDED, subject=subject, name=name)
+            yield Change(
+                kind=ChangeKind.ADDED, subject=subject, name=name, after=new[name]
+            )
         elif name not in new:
             yield Change(kind=ChangeKind.REMOVED, subject=subject, name=name)
         elif old[name] != new[name]:

@@ -164,12 +164,15 @@ async def restore(
         if not is_repeated:
             _check_restorable(context, state, backup, secrets, replace_, override)
         command = Restore(
-            saved=with_current_access(backup.state, state),
+            saved=backup.state,
             fingerprint=backup.fingerprint,
             base=state.version,
             author=context.request.author,
             wall=context.backend.now_wall(),
         )
+        warnings: list[str] = []
+        if not is_repeated:
+            command, warnings = await with_current_access(context, command, state)
         after = state if is_repeated else simulate_commands(state, [command])
         if after.restored is None:
             raise usage_error("this request ID was used for another request")
@@ -194,7 +197,7 @@ async def restore(
             for each in after.users
             if not each.fingerprint
         ],
-        "warnings": [*_warnings(backup, after, context.backend)],
+        "warnings": [*_warnings(backup, after, context.backend), *warnings],
     }
 
 

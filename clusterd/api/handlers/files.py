@@ -18,6 +18,7 @@ from clusterd.api.errors import (
 )
 from clusterd.api.file_access import (
     first_access,
+    kept_access_warning,
     later_access,
     local_files,
     refuse_exposure,
@@ -144,7 +145,8 @@ async def _with_default_access(
     """Return the command's version with the access that the nodes' files suggest."""
     state, name, version = context.state(), command.name, command.version
     old = find_file(state, name)
-    files = await local_files(context, name, simulate_commands(state, (command,)))
+    after = simulate_commands(state, (command,))
+    files = (await local_files(context, [name], after))[name]
     is_new = old is None or old.current.digest != version.digest
     if old is None:
         access = first_access(name, source, files, state, has_owner=has_owner)
@@ -163,24 +165,20 @@ async def roll_back_file(
 ) -> FileChangeDocument:
     """Exchange the current and the previous version of a managed file.
 
-    The file keeps its mode and owner if the previous version was more readable.
+    The file keeps its mode and owner if the previous version had further readers.
     """
     name, wall = _full_name(name), context.backend.now_wall()
     state, author = context.state(), context.request.author
     command: Command = RollBackFile(name=name, author=author, wall=wall)
     old, notes = find_file(state, name), []
     if old and old.previous and not old.is_agent:
-        files = await local_files(context, name, state)
-        current = old.current.with_access(later_access(old.current, files, is_new=True))
-        version = without_new_readers(old.previous, current)
+        files = await local_files(context, [name], state)
+        version = without_new_readers(old.previous, old, files[name])
         if version != old.previous:
             command = SetFile(
                 name=name, version=replace(version, author=author, wall=wall)
             )
-            notes.append(
-                f"{name} stays {version.access}, although its previous version was"
-                f" {old.previous.access}; `file install --mode` changes that"
-            )
+            notes.append(kept_access_warning(name, old.previous, version))
     answer = await _change(context, name, command, no_wait=no_wait)
     return {**answer, "warnings": [*notes, *answer["warnings"]]}
 

@@ -84,20 +84,21 @@ class Directory:
         os.link(name, other, src_dir_fd=at, dst_dir_fd=at, follow_symlinks=False)
         os.fsync(at)
 
-    def set_mode(self, name: str, mode: int) -> None:
-        """Set the permission bits of a file, without following a symbolic link."""
+    def set_access(self, name: str, facts: FileFacts) -> None:
+        """Set the mode and owner of a file, without following a symbolic link."""
         flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
         descriptor = os.open(name, flags, dir_fd=self._descriptor)
         try:
-            os.fchmod(descriptor, mode)
+            _set_owner(descriptor, facts)
+            os.fchmod(descriptor, facts.mode)
         finally:
             os.close(descriptor)
 
-    def mode_of_own_file(self, name: str) -> int | None:
-        """Return the permission bits of a regular file that has no other name."""
+    def inspect_own(self, name: str) -> FileFacts | None:
+        """Describe a regular file that has no other name; None for any other entry."""
         found = os.lstat(name, dir_fd=self._descriptor)
         is_own = stat.S_ISREG(found.st_mode) and found.st_nlink == 1
-        return stat.S_IMODE(found.st_mode) if is_own else None
+        return self.inspect(name) if is_own else None
 
     def names(self, prefix: str) -> list[str]:
         """Return the entries whose names begin with `prefix`."""

@@ -25,7 +25,7 @@ from clusterd.host.files import write_atomically
 from clusterd.host.storage.file_directory import Directory, FileFacts, open_directory
 from clusterd.host.storage.file_readers import access_of, has_closed_directory
 from clusterd.model.agent import AgentName
-from clusterd.model.file_access import is_public
+from clusterd.model.file_access import Access, is_public
 from clusterd.model.managed_file import FileVersion, ManagedFile, digest_of
 from clusterd.state.local.file_reports import FileReport, FileState, LocalFile
 
@@ -41,7 +41,7 @@ class _Record:
     digest: str = ""
     original: str = ""
     original_mode: int | None = None
-    """The mode with which `original` returns; None if it still has it."""
+    """The mode that `original` had; None if it still has it."""
 
 
 class FileStore:
@@ -199,7 +199,7 @@ class FileStore:
                 self._set_record(name, record)
             if saved or found != facts:  # A saved file must not share its inode.
                 directory.write(path.name, content, facts)
-                record = _protect_saved(directory, path.name, record, facts.mode)
+                record = _protect_saved(directory, path.name, record, facts)
         self._set_record(name, replace(record, stamp=file.stamp, digest=facts.digest))
         self._notes[name] = saved and f"local file saved as {path.with_name(saved)}"
 
@@ -245,16 +245,17 @@ def _save(directory: Directory, name: str, found: FileFacts) -> str:
 
 
 def _protect_saved(
-    directory: Directory, name: str, record: _Record, mode: int
+    directory: Directory, name: str, record: _Record, facts: FileFacts
 ) -> _Record:
     """Make the saved copies as private as the file: they may have the same password."""
     for saved in directory.names(f".{name}.local-"):
-        before = directory.mode_of_own_file(saved)
-        if before is None or not before & ~mode & 0o044:
+        before = directory.inspect_own(saved)
+        if before is None or not _access(before).has_readers_beyond(_access(facts)):
             continue
-        directory.set_mode(saved, before & (mode | 0o700))
+        kept = facts.mode | 0o700 if before.gid == facts.gid else 0o700
+        directory.set_access(saved, replace(before, mode=before.mode & kept))
         if saved == record.original and record.original_mode is None:
-            record = replace(record, original_mode=before)
+            record = replace(record, original_mode=before.mode)
     return record
 
 
@@ -274,14 +275,31 @@ def _restore(directory: Directory, name: str, record: _Record) -> list[str]:
             f"local file saved as {directory.path / _save(directory, name, found)}"
         )
     if record.original and directory.inspect(record.original) is not None:
-        has_own_inode = directory.mode_of_own_file(record.original) is not None
-        if record.original_mode is not None and has_own_inode:
-            directory.set_mode(record.original, record.original_mode)
+        if found is not None and (saved := directory.inspect_own(record.original)):
+            earlier = replace(saved, mode=record.original_mode or saved.mode)
+            returning = _without_new_readers(earlier, found)
+            if returning != saved:
+                directory.set_access(record.original, returning)
+            if returning != earlier:
+                notes.append(
+                    f"the mode stays {returning.mode:03o}, with the same owner"
+                )
         directory.rename(record.original, name)
         directory.remove(record.original)  # Remains if both names are one file.
         return [*notes, "the earlier local file is back"]
     directory.remove(name)
     return notes
+
+
+def _without_new_readers(earlier: FileFacts, current: FileFacts) -> FileFacts:
+    """Limit a returning file to the readers of `current`, whose password it may have."""
+    access = _access(earlier).limited_to(_access(current))
+    return earlier if access == _access(earlier) else replace(current, mode=access.mode)
+
+
+def _access(facts: FileFacts) -> Access:
+    owner, group = (str(each or "root") for each in (facts.uid, facts.gid))
+    return Access(mode=facts.mode, owner=owner, group=group)
 
 
 def _facts(version: FileVersion) -> FileFacts:

@@ -10,8 +10,10 @@ import pytest
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import REQUEST_BYTES, Exit
 from clusterd.cli.backup_file import BackupFileError, decrypt_backup, encrypt_backup
+from clusterd.model.file_access import Access
 from clusterd.state.backup import Backup, saved_part
 from clusterd.state.formats import FORMAT, readable
+from clusterd.state.local.file_reports import LocalFile
 from clusterd.state.replicated import Replicated
 from clusterd.wire.backup import BACKUPS
 from clusterd.wire.peer_calls import Failure
@@ -356,3 +358,20 @@ def test_silent_old_cluster_needs_confirmation_and_its_return_is_reported(site):
     health = site.run("cluster health")
     assert health.code == Exit.NO
     assert OLD_ADDRESS in health.stdout
+
+
+@pytest.mark.parametrize("is_managed", [False, True])
+def test_restore_keeps_a_file_private_that_is_so_only_on_disk(site, is_managed):
+    (source := site.directory / "app.ini").write_text("old")
+    site.run(f"file install {source} /etc/app.ini --mode 644")
+    site.run(f"cluster backup {site.file} {site.options}")
+    if not is_managed:
+        site.run("file remove /etc/app.ini --yes")
+    site.backend.local_files["n2"] = LocalFile(access=Access(mode=0o600, owner="app"))
+
+    done = site.restore("--replace --yes")
+
+    (restored,) = site.backend.state().files
+    assert str(restored.current.access) == "600 app:root"
+    assert "mode 600 app:root" in done.stdout
+    assert "/etc/app.ini stays 600 app:root" in done.stderr

@@ -125,6 +125,8 @@ def access(server):
         (0o600, "", ["640 root:daemon"], "640 root:daemon"),
         (0o755, "", ["640 root:daemon"], "750 root:daemon"),
         (0o600, "", ["644 root:daemon"], "640 root:daemon"),
+        (0o755, "", ["666 root:root"], "755 root:root"),
+        (0o664, "", ["664 root:daemon"], "664 root:daemon"),
         (0o600, "", [], "600 root:root"),
         (0o644, "", ["644 root:root", "640 root:daemon"], "640 root:daemon"),
         (0o644, "--mode 660", ["640 root:daemon"], "660 root:daemon"),
@@ -205,6 +207,35 @@ def test_rollback_restores_the_content_but_not_a_wider_mode(run, server):
     assert (file.current.content, file.previous.content) == (b"two\n", b"one\n")
     assert access(server) == "640 root:daemon"
     assert "stays 640 root:daemon" in result.stderr
+
+
+@pytest.mark.parametrize(
+    ("earlier", "current", "expected"),
+    [
+        ("640 --owner root:daemon", "640 --owner root:root", "640 root:root"),
+        ("600 --owner app:app", "600 --owner root:root", "600 root:root"),
+        ("600 --owner app:app", "640 --owner web:staff", "600 web:staff"),
+        ("640 --owner root:root", "640 --owner root:daemon", "640 root:root"),
+        ("600 --owner app:app", "644 --owner root:root", "600 app:app"),
+    ],
+)
+def test_rollback_gives_no_access_back(run, server, earlier, current, expected):
+    run(
+        f"file install @a.ini /etc/app.ini --mode {earlier}",
+        f"file install @b.ini /etc/app.ini --mode {current}",
+        "file rollback /etc/app.ini",
+    )
+
+    assert access(server) == expected
+
+
+def test_group_that_was_removed_by_hand_gets_no_new_version(run, server):
+    run("file install @a.ini /etc/app.ini --owner root:daemon")
+    server.backend.local_files["n2"] = local("640 root:root")
+
+    run("file install @b.ini /etc/app.ini")
+
+    assert access(server) == "640 root:root"
 
 
 def test_health_names_a_public_file_that_has_replaced_a_private_one(run, server):

@@ -79,7 +79,35 @@ def test_saved_copies_are_as_private_as_the_file(node):
     assert [mode(each) for each in node.path.parent.iterdir()] == [0o600] * 3
 
     node.sync()
-    assert (node.path.read_bytes(), mode(node.path)) == (b"local", 0o644)
+    assert (node.path.read_bytes(), mode(node.path)) == (b"local", 0o600)
+
+
+@pytest.mark.parametrize(("last", "expected"), [(0o600, 0o600), (0o644, 0o644)])
+def test_local_file_returns_no_more_readable_than_the_file_on_disk(
+    node, last, expected
+):
+    node.put(b"local")
+    node.path.chmod(0o644)
+    node.install(b"one", mode=0o640)
+    node.path.chmod(last)
+
+    node.sync()
+
+    assert mode(node.path) == expected
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_saved_file_is_closed_to_a_group_that_was_removed(node):
+    node.put(b"local")
+    node.path.chmod(0o640)
+    os.chown(node.path, 0, 4321)
+
+    node.install(b"one", mode=0o640, group="daemon")
+    (saved,) = node.path.parent.glob(".*")
+    assert mode(saved) == 0o600
+
+    node.sync()
+    assert (mode(node.path), node.path.group()) == (0o640, "daemon")
 
 
 def test_description_names_a_private_file_that_was_replaced(node):

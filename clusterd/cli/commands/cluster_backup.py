@@ -193,7 +193,7 @@ def restore(
     if session.is_data_output:
         session.print_document(RestoreDocument, document)
     else:
-        _print_restore(session, document, shows_changes=replace)
+        _print_restore(session, document, passphrase_file, shows_changes=replace)
     if options["dry_run"]:
         return Exit.DIFFERS
     waited = wait_after_change(session, response["index"], options, names=None)
@@ -385,7 +385,11 @@ def _summary(document: BackupDocument) -> str:
 
 
 def _print_restore(
-    session: Session, document: RestoreDocument, *, shows_changes: bool
+    session: Session,
+    document: RestoreDocument,
+    passphrase_file: str | None,
+    *,
+    shows_changes: bool,
 ) -> None:
     session.write(_summary(document))
     if shows_changes:
@@ -399,10 +403,10 @@ def _print_restore(
         return
     session.write("restored; the cluster is in maintenance and starts no resource")
     if previous := document["previous_backup"]:
-        session.inform(
-            "To undo this: clusterctl cluster restore"
-            f" {shlex.quote(previous)} --replace"
-        )
+        undo = ["clusterctl", "cluster", "restore", previous, "--replace"]
+        if passphrase_file is not None:
+            undo += ["--passphrase-file", passphrase_file]
+        session.inform(f"To undo this: {shlex.join(undo)}")
     steps = [
         "once the old cluster is permanently off: clusterctl cluster confirm-restore",
         *(

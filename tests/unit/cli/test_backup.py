@@ -295,7 +295,7 @@ def test_replace_shows_what_changes_and_can_be_undone(site):
     (restored,) = site.backend.state().files
     assert (site.backend.secrets["db"], restored.current.mode) == ("old-db", 0o600)
     undo = done.stderr.partition("To undo this: clusterctl ")[2].partition("\n")[0]
-    assert site.run(f"{undo} {site.options} --yes").code == 0
+    assert site.run(f"{undo} --yes").code == 0
 
     for each in (preview, done):
         changes = [e.split()[:3] for e in each.stdout.splitlines() if e[0] in "+-~"]

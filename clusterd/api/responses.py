@@ -171,9 +171,10 @@ class FileStatusDocument(TypedDict):
 
 
 class FileContentDocument(TypedDict):
-    """The content of a managed file, in Base64."""
+    """The content of a managed file, in Base64, and that version's octal mode."""
 
     content: str
+    mode: NotRequired[str]
 
 
 class ProgramDocument(TypedDict):

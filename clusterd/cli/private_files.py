@@ -11,7 +11,7 @@ def open_private(path: str, flags: int) -> int:
     """Open a file for writing that is not public; an `opener` for `open`."""
     descriptor = os.open(path, flags, 0o600)
     try:
-        _protect(descriptor)
+        _protect(descriptor, path)
     except OSError:
         os.close(descriptor)
         raise
@@ -30,10 +30,14 @@ def protect_stdout() -> None:
     The shell creates the file with the umask, which usually lets everyone read it.
     """
     with suppress(OSError, ValueError, AttributeError):  # Not ours, or not a file.
-        _protect(sys.stdout.fileno())
+        _protect(sys.stdout.fileno(), "the output file")
 
 
-def _protect(descriptor: int) -> None:
+def _protect(descriptor: int, name: str) -> None:
     mode = os.fstat(descriptor).st_mode
     if stat.S_ISREG(mode) and mode & stat.S_IROTH:
         os.fchmod(descriptor, mode & 0o700)
+        sys.stderr.write(
+            f"changed the mode of {name} from {mode & 0o777:03o} to {mode & 0o700:03o},"
+            " because it may hold passwords\n"
+        )

@@ -225,7 +225,8 @@ async def get_file(
     if version is None:
         text = f"{file.name} has no previous version"
         raise request_error("E-UNKNOWN-FILE", text, "", Exit.NOT_FOUND)
-    return {"content": base64.b64encode(version.content).decode()}
+    content = base64.b64encode(version.content).decode()
+    return {"content": content, "mode": f"{version.mode:04o}"}
 
 
 def _known_file(context: RequestContext, name: str) -> ManagedFile:

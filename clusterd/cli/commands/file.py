@@ -32,6 +32,7 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.private_files import protect_stdout
 from clusterd.cli.session import Session, now_wall
+from clusterd.model.file_access import is_public
 from clusterd.state.name_lists import abbreviate
 
 
@@ -249,7 +250,8 @@ def get(session: Session, name: str, *, previous: bool) -> None:
     response = session.query("file-get", {"name": name, "previous": previous})
     document = cast("FileContentDocument", response)
     content = base64.b64decode(document["content"])
-    if name.startswith("/"):
+    # COMPAT(0.6.0): It sends no `mode`.
+    if name.startswith("/") and not is_public(int(document.get("mode", "600"), 8)):
         protect_stdout()
     if session.is_data_output:
         session.print_document(FileContentDocument, document)

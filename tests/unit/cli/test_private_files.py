@@ -48,3 +48,19 @@ def test_redirected_output_is_not_public(server, tmp_path, command, before, afte
 
     assert out.read_text()
     assert out.stat().st_mode & 0o777 == after
+
+
+@pytest.mark.parametrize(("option", "after"), [("", 0o664), ("--previous", 0o600)])
+def test_only_a_private_managed_file_changes_the_mode_of_the_output(
+    server, tmp_path, capsys, option, after
+):
+    (out := tmp_path / "out").write_text("text")
+    installs = (f"file install {out} /etc/a --mode {each}" for each in (600, 644))
+    console(server.path, tmp_path, *installs)
+
+    with out.open("a") as file, redirect_stdout(file):
+        out.chmod(0o664)
+        run(f"file get /etc/a {option} --socket {server.path} --timeout 30s".split())
+
+    assert out.stat().st_mode & 0o777 == after
+    assert ("from 664 to 600" in capsys.readouterr().err) == (after == 0o600)

@@ -19,6 +19,8 @@ _NAME = re.compile(
 )
 _ANNOUNCING_WORD = re.compile(r"Bearer|Basic|BY|-[pPaw]|-.*auth")
 _LOGIN_OPTION = re.compile(r"-[uU]|--.*user")
+_NAMING_OPTION = re.compile(r"-[muU]|--(?:user|username|group|module|host|dbname)")
+_PLAIN_NAME = re.compile(r"[a-z][a-z_.-]{0,23}\d{0,3}")
 _ORDINARY = re.compile(
     r".{0,5}|[\d.:/,-]+[a-zA-Z]{0,2}|[\da-f.:/]*:[\da-f.:/]*|\$[{(]?\w+[)}]?"
     r"|(?:(?:[A-Z]{2,7}|[A-Z]?[a-z]{0,13}|[a-z]{0,4}\d{1,3})(?:[-_./,@]|$))++"
@@ -78,6 +80,8 @@ def argument_credentials(text: str) -> Iterator[str]:
     Quoted arguments are searched too, as for `sh -c`.
     """
     for before, word in pairwise(["", *split_words(text)]):
+        if _is_name(f"{before}={word}") or _is_name(word):
+            continue
         is_option = word.startswith("-")
         if not is_option and _announces_secret(before) and not _is_location(word):
             yield word
@@ -101,6 +105,12 @@ def _announces_secret(word: str) -> bool:
     """Tell whether the next word is a secret, as after `--token` or `X-Api-Key:`."""
     is_name = re.fullmatch(r"[\w-]+:?", word) and is_secret_name(word.rstrip(":"))
     return bool(is_name or _ANNOUNCING_WORD.fullmatch(word))
+
+
+def _is_name(argument: str) -> bool:
+    """Tell whether `OPTION=VALUE` names a user, a module or the like, as `-u pg16`."""
+    option, _, value = argument.partition("=")
+    return bool(_NAMING_OPTION.fullmatch(option) and _PLAIN_NAME.fullmatch(value))
 
 
 def _is_location(word: str) -> bool:

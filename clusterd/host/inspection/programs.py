@@ -1,6 +1,7 @@
 """Tell why a program cannot be executed on this host, without running it."""
 
 import os
+import re
 import stat
 from collections.abc import Collection
 from pathlib import Path
@@ -21,6 +22,8 @@ def program_problem(
     `search` has further directories, as in PATH. Files below `mounts` pass, because
     they appear only when a resource has mounted them. So does a relative path.
     """
+    if re.match(r"\w+=", name):  # The value may be a password.
+        return "the command starts with a variable assignment; put `env` before it"
     if "/" not in name:
         places = filter(None, f"{search}:{SEARCH_PATH}".split(":"))
         paths = (f"{each}/{name}" for each in places)

@@ -73,3 +73,11 @@ def test_unusable_tool_directory_is_repaired_or_reported(tmp_path):
 
     assert repair_tool_directory(tools, socket) == ""
     assert "cannot write" in repair_tool_directory(tools / "crm_mon/x", socket)
+
+
+@pytest.mark.parametrize("value", ["swordfish", "sword/fish"])
+def test_variable_assignment_is_named_without_its_value(value):
+    found = program_problem(f"PGPASSWORD={value}")
+
+    assert "starts with a variable assignment" in found
+    assert "sword" not in found

@@ -54,6 +54,9 @@ def test_unusual_word_is_masked_in_any_position(name, value, word):
         "python3 -m http.server --bind 192.0.2.1 -p 8080 --timeout=30s",
         "sh -c 'test -e /run/shop.ready || exit 1; echo database unreachable'",
         "curl --fail http://node01.example.org:8080/health/ready?full=true",
+        "python3 -m gunicorn2 shop",
+        "id -u postgres16",
+        "pg_isready --username=postgres16",
         "check " + "a:" * 5000,
     ],
 )

@@ -120,7 +120,7 @@ def without_new_readers(
 ) -> FileVersion:
     """Return a version to go back to, with an access that gives its path no new reader.
 
-    `managed` is what the cluster has for that path now, and `files` what the nodes have.
+    `managed` is what the cluster has at that path now, and `files` what the nodes have.
     """
     access = earlier.access
     if managed is not None:

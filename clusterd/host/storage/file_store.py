@@ -292,7 +292,7 @@ def _restore(directory: Directory, name: str, record: _Record) -> list[str]:
 
 
 def _without_new_readers(earlier: FileFacts, current: FileFacts) -> FileFacts:
-    """Limit a returning file to the readers of `current`, whose password it may have."""
+    """Limit a saved file to the readers of `current`, whose password it may have."""
     access = _access(earlier).limited_to(_access(current))
     return earlier if access == _access(earlier) else replace(current, mode=access.mode)
 

@@ -21,7 +21,11 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.preview_documents import ComparisonDocument
-from clusterd.cli.render.config import format_diagnostics, render_comparison
+from clusterd.cli.render.config import (
+    format_diagnostics,
+    render_comparison,
+    without_source_lines,
+)
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import (
@@ -140,7 +144,9 @@ class _ApplyRequest:
             session.inform(_REPLACES_ALL)
 
     def _relocate(self, found: list[DiagnosticDocument]) -> list[DiagnosticDocument]:
-        return found if self._file is None else self._file.relocate(found)
+        if self._file is None:
+            return without_source_lines(found)
+        return self._file.relocate(found)
 
     def _send(self, *, dry_run: bool) -> ApplyAnswer:
         args = {**self._args, "dry_run": dry_run, "with_configuration": dry_run}

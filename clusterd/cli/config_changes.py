@@ -22,6 +22,7 @@ from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft, save_draft
 from clusterd.cli.errors import api_error
 from clusterd.cli.preview_documents import ComparisonDocument
+from clusterd.cli.render.config import without_source_lines
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, apply_edits, field_edits
 from clusterd.config.editing.document import EditError, YamlDocument
@@ -154,6 +155,7 @@ def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
     response = cast(
         "ComparisonDocument", session.send_configuration("config-diff", args)
     )
+    response["diagnostics"] = without_source_lines(response["diagnostics"])
     add_preview(session, response)
     show_comparison(session, response)
     return response

@@ -1,5 +1,7 @@
 """Render configuration diagnostics, differences and the version log."""
 
+import re
+
 from clusterd.analysis.documents import OutlookDocument
 from clusterd.api.responses import (
     ConfigVersionDocument,
@@ -22,6 +24,7 @@ from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.interruptions import render_interruptions
 
 _STYLES = {"added": Style.GOOD, "removed": Style.BAD, "changed": Style.WARN}
+_SOURCE_LINE = re.compile(r"\n[ \d]+ \|.*")
 
 
 def format_diagnostics(diagnostics: list[DiagnosticDocument]) -> str:
@@ -33,6 +36,19 @@ def format_diagnostics(diagnostics: list[DiagnosticDocument]) -> str:
     counts = [_count(errors, "error"), _count(warnings, "warning")]
     blocks = [each["rendered"] for each in diagnostics]
     return "\n\n".join([*blocks, ", ".join(each for each in counts if each)])
+
+
+def without_source_lines(found: list[DiagnosticDocument]) -> list[DiagnosticDocument]:
+    """Remove the quoted line from the warnings about a stored configuration.
+
+    They come with every change, also of another resource, and it may have a password.
+    """
+    return [
+        {**each, "excerpt": "", "rendered": _SOURCE_LINE.sub("", each["rendered"])}
+        if each["severity"] == "warning"
+        else each
+        for each in found
+    ]
 
 
 def _count(number: int, noun: str) -> str:

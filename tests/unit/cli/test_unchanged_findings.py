@@ -11,6 +11,7 @@ from clusterd.config.findings import ALL_FINDINGS
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.state.command import Configure
+from clusterd.state.local.readiness import Readiness
 from tests.fakes.console import console
 
 PARAMETERS = (
@@ -190,3 +191,19 @@ def test_finding_in_a_list_survives_the_removal_of_an_earlier_item(cluster):
     shortened = cluster.apply(head + second)
 
     assert (repeated.code, shortened.code) == (64, 0)
+
+
+def test_warning_about_another_resource_does_not_quote_its_line(server, tmp_path):
+    server.backend.readiness = lambda _, query: Readiness(
+        problems=("it is missing",) * len(query.programs)
+    )
+
+    *_, other = console(
+        server.path,
+        tmp_path,
+        "resource create app clusterd:Process 'command=app --token zq' --yes --no-wait",
+        "resource create other clusterd:Dummy --yes --no-wait",
+    )
+
+    assert "warning[C181]: resource `app`" in other.stderr
+    assert "zq" not in other.stderr

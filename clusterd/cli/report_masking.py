@@ -1,7 +1,7 @@
 """Remove what may be secret from every file of a diagnostic archive.
 
 In the API responses, `report_values` decides on each value that a user has chosen. What
-it hides is then searched for in free text, such as exit reasons and journals.
+it hides is then searched for in free text. `report_quotes` cuts out what agents said.
 """
 
 import ipaddress
@@ -13,6 +13,7 @@ from typing import Any, ClassVar
 import yaml
 
 from clusterd.api.protocol import Json
+from clusterd.cli.report_quotes import Quotes
 from clusterd.cli.report_values import shown_value
 from clusterd.host.masking import mask_secrets
 from clusterd.model.agent import AgentName
@@ -40,6 +41,14 @@ _VALUE_KEYS = re.compile(
 """The keys of single values that a user or an agent chooses."""
 _HIDDEN_KEYS = re.compile(r"message|description|output|.*digest.*")
 """A digest of the parameters would confirm a guessed password."""
+_SENTENCE_KEYS = re.compile(r"text|summary|note")
+_REASON_KEYS = re.compile(r"(.*_)?(reason|cause|error|detail|trouble|why)s?")
+"""The keys of messages that can quote an agent, or that can begin with its words."""
+_JOURNAL_LINE = re.compile(
+    r"(\S+ \S+ clusterd[\w-]*\[\d+\]: (?:([a-z-]+): )?(?:lease lost: )?)(.*)"
+)
+_FILE_DIGEST = re.compile(r"(\bsha256 |\.local-)[0-9a-f]{12,}")
+_PLAIN_WORD = re.compile(r"[a-z]{1,13}")
 _WORD_LENGTH_MIN = 8
 """Shorter ordinary words, such as `start` or `/api`, are not searched for in text."""
 _AUDITED_MESSAGE = re.compile(r"( requested: .*? message=).*")
@@ -73,6 +82,8 @@ class ReportMasker:
         managed files, from which a service may have quoted.
         """
         self._names = names
+        self._quotes = Quotes(names)
+        self._messages: set[str] = set()
         self._agents = {each["name"]: each for each in (agents or {}).get("agents", ())}
         self._private: set[str] = set()
         self._secrets = {each for text in files for each in _credentials(text)}
@@ -86,15 +97,32 @@ class ReportMasker:
         # Each node has already masked its journal up to the first blank of a value.
         remnants = {mask_secrets(f"key={each}")[4:] for each in values}
         remnants |= {mask_secrets(f"key: {each}")[5:] for each in values}
-        self._masker = SecretMasker(values | remnants)
-        self._word_masker = SecretMasker(self._words.difference(names))
+        words = self._words.difference(names)
+        # In clusterd's sentences, such a word is chance, and `***` would give it away.
+        plain = set(filter(_PLAIN_WORD.fullmatch, values | words))
+        self._plain_masker = SecretMasker(plain)
+        self._masker = SecretMasker((values | remnants) - plain)
+        messages = self._messages.difference(names)
+        self._word_masker = SecretMasker((words - plain) | messages)
 
     def mask_text(self, text: str) -> str:
+        """Return the output of a program, such as the journal, without secrets."""
+        return self._mask_message("\n".join(map(self._cut_line, text.split("\n"))))
+
+    def _cut_line(self, line: str) -> str:
+        if (found := _JOURNAL_LINE.fullmatch(line)) is None:
+            return self._plain_masker.mask(line)
+        origin, kind, text = found.groups()
+        return origin + self._quotes.cut_sentence(kind or "", text)
+
+    def _mask_message(self, text: str) -> str:
         """Return free text without known secrets and without what looks like one."""
         text = self._masker.mask(text)
         if " " in text:  # Otherwise it is a name or a keyword.
             text = self._word_masker.mask(text)
-        return mask_secrets(_AUDITED_MESSAGE.sub(rf"\1{HIDDEN}", text))
+        for pattern in (_AUDITED_MESSAGE, _FILE_DIGEST):
+            text = pattern.sub(rf"\1{HIDDEN}", text)
+        return mask_secrets(text)
 
     def mask_answer(self, response: Json) -> str:
         """Return an API response as JSON text without secrets."""
@@ -104,7 +132,7 @@ class ReportMasker:
     def _mask(self, data: Json) -> Json:
         """Mask all strings, and write each configuration as YAML again."""
         if isinstance(data, str):
-            return self.mask_text(data)
+            return self._mask_message(data)
         if isinstance(data, list):
             return [self._mask(each) for each in data]
         if not isinstance(data, dict):
@@ -149,6 +177,12 @@ class ReportMasker:
         if _VALUE_KEYS.fullmatch(key):
             name = owner.get("name", "") if key == "value" else key
             return self._hide_value(str(name), value, "")
+        parent = keys[-2] if len(keys) > 1 else ""
+        kind = str(owner.get("check") or owner.get("kind") or parent)
+        if _SENTENCE_KEYS.fullmatch(key) and parent:  # Not the text of `metrics`.
+            return self._quotes.cut_sentence(kind, value)
+        if _REASON_KEYS.fullmatch(key):
+            return self._quotes.cut_reason(kind, value)
         return self._hide_text(value, keys)
 
     def _hide_text(self, text: str, keys: Keys) -> str:
@@ -157,7 +191,7 @@ class ReportMasker:
             self._secrets.update(_credentials(text))
             # `NAME: VALUE` of a route is stored in two parts.
             whole = (text, re.split("[:=]", text, maxsplit=1)[-1].strip())
-            self._words.update(e for e in whole if len(e) >= _WORD_LENGTH_MIN)
+            self._messages.update(e for e in whole if len(e) >= _WORD_LENGTH_MIN)
             return HIDDEN
         return HIDDEN if _HIDDEN_KEYS.fullmatch(key) or is_secret_name(key) else text
 

@@ -34,7 +34,7 @@ XML
 ;;
 start)
   env | grep -v CRM_meta | grep -A2 ^OCF_RESKEY_ >&2
-  echo "ocf-exit-reason:refused $OCF_RESKEY_pin and $OCF_RESKEY_password" >&2
+  echo "ocf-exit-reason:refused $OCF_RESKEY_pin and $OCF_RESKEY_password" Unknowable >&2
   exit 1;;
 monitor) exit 7;;
 esac"""
@@ -200,6 +200,8 @@ def test_report_has_no_secret(node, tmp_path, options):
             for each in archive
         }
     assert [name for name, text in files.items() if MARKER in text] == []
+    assert "Unknowable" in node.log
+    assert [name for name, text in files.items() if "Unknowable" in text] == []
     assert "target-role: stopped" in json.loads(files["config-show.json"])["text"]
     assert len(json.loads(files["state.json"])["versions"]) == 2
     assert target.stat().st_mode & 0o077 == 0

@@ -50,8 +50,9 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> None:
 
     It contains the cluster's state and each node's log, network and disk information.
     Of parameters and attributes, it has only numbers, keywords, names, addresses and
-    paths; of a command, only the program; and of a URL, only the host. Without a
-    daemon, only this machine is covered. Review the archive before you share it.
+    paths; of a command, only the program; and of a URL, only the host. What agents
+    have printed is left out, also their exit reasons. Without a daemon, only this
+    machine is covered. Review the archive before you share it.
 
     Examples:
       clusterctl report

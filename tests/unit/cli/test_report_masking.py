@@ -118,14 +118,17 @@ def test_attributes_messages_and_output_are_hidden():
     answer = {
         "attributes": [{"name": "a", "value": "zq"}, {"name": "b", "value": "100"}],
         "holds": [{"author": "alice", "message": "zq"}],
-        "entries": [{"author": "alice", "cause": "zq"}, {"cause": "n1 is lost"}],
-        "failure": {"output": "zq", "reason": "timed out"},
+        "entries": [
+            {"author": "alice", "cause": "zq"},
+            {"kind": "node-lost", "cause": "n1 is lost"},
+        ],
+        "failure": {"output": "zq", "reason": "exit 7"},
     }
 
     text = ReportMasker({"state": answer}, AGENTS).mask_answer(answer)
 
     assert "zq" not in text
-    assert all(each in text for each in ("100", "n1 is lost", "timed out"))
+    assert all(each in text for each in ("100", "n1 is lost", "exit 7"))
 
 
 def test_hidden_values_and_managed_files_are_masked_in_the_journal():
@@ -136,3 +139,76 @@ def test_hidden_values_and_managed_files_are_masked_in_the_journal():
     text = masker.mask_text("start failed on node01: swordfish, Tr0ub4dor")
 
     assert text == "start failed on node01: ***, ***"
+
+
+REASON = "zq: line 3 (zq); zq"
+
+
+@pytest.mark.parametrize(
+    ("owner", "key", "text", "expected"),
+    [
+        ({"code": 1}, "reason", "{}", "***"),
+        (
+            {"code": 1},
+            "reason",
+            "exit 7 (not running): {}",
+            "exit 7 (not running): ***",
+        ),
+        ({"code": 1}, "reason", "`m.sh` exited 1: {}", "`m.sh` exited 1: ***"),
+        ({"kind": "failed"}, "cause", "exit 1", "exit 1"),
+        ({"kind": "failed"}, "cause", "start failed on {}", "***"),
+        ({"kind": "resource-degraded"}, "cause", "{}", "***"),
+        ({"kind": "added-later"}, "text", "db is odd: {}", "db is odd: ***"),
+        ({"check": "programs"}, "text", "db cannot start: {}", "db cannot start: ***"),
+        ({"clone": "db"}, "error", "{}", "***"),
+        (
+            {"kind": "resource-failed"},
+            "cause",
+            "start failed on n1: process 28 is gone: exited with status 1; {}",
+            "start failed on n1: process 28 is gone: exited with status 1; ***",
+        ),
+        (
+            {"kind": "decided"},
+            "text",
+            "recover db: monitor failed on n1: exit 7 (not running): {}",
+            "recover db: monitor failed on n1: exit 7 (not running): ***",
+        ),
+    ],
+)
+def test_exit_reason_is_cut_from_every_message(owner, key, text, expected):
+    answer = {"entries": [{**owner, key: text.format(REASON)}]}
+
+    masked = ReportMasker({"history": answer}, AGENTS, {"n1"}).mask_answer(answer)
+
+    assert json.loads(masked)["entries"][0][key] == expected
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        (
+            "failed: stop of db failed on n1 ({})",
+            "failed: stop of db failed on n1 (***)",
+        ),
+        ("agent-warning: start of db: {}", "agent-warning: start of db: ***"),
+        ("the stop of `db` failed: {}", "the stop of `db` failed: ***"),
+        ("node-lost: n2 is lost: no heartbeat", "node-lost: n2 is lost: no heartbeat"),
+        ("file-set: /a (sha256 b0aac041ea0f)", "file-set: /a (sha256 ***)"),
+        ("audit: saved as /.a.local-b0aac041ea0f", "audit: saved as /.a.local-***"),
+    ],
+)
+def test_journal_has_no_exit_reason_and_no_digest_of_a_file(line, expected):
+    origin = "2026-01-31T12:00:00+00:00 n1 clusterd[7]: "
+
+    text = ReportMasker({}, None).mask_text(f"{origin}{line.format(REASON)}\n")
+
+    assert text == f"{origin}{expected}\n"
+
+
+def test_word_of_a_command_is_not_masked_in_a_sentence_of_clusterd():
+    state = {"agent": "test:Db", "params": {"command": "echo token expired"}}
+    health = {"checks": [{"check": "certificates", "text": "none has expired"}]}
+
+    masker = ReportMasker({"state": state, "health": health}, AGENTS)
+
+    assert "none has expired" in masker.mask_answer(health)

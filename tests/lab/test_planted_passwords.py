@@ -36,6 +36,13 @@ mkdir /etc/shop
 install -m 640 -g daemon /dev/null /etc/shop/shop.ini
 echo 'password = PLANTEDlocal' >/etc/shop/shop.ini
 echo 'token = PLANTEDexposed' >/etc/shop/open.ini
+echo 'token = PLANTEDremoved' >/etc/shop/gone.ini
+cat >/usr/local/bin/quote <<'END'
+#!/bin/sh
+echo "line 3: requirepass QUOTEDoutput"
+exit 1
+END
+chmod 755 /usr/local/bin/quote
 cat >/usr/local/bin/complain <<'END'
 #!/bin/sh
 echo "refused: $* $LOGIN" >&2
@@ -98,6 +105,10 @@ resources:
   shop:
     agent: clusterd:Process
     params: {command: "sh -c 'echo bad line; cat /etc/shop/shop.ini; exit 1'"}
+  quoting: {agent: clusterd:Process, params: {command: quote}}
+  assigning:
+    agent: clusterd:Process
+    params: {command: PGPASSWORD=PLANTEDassigned psql}
   job:
     agent: clusterd:Script
     params: {start_command: complain -a PLANTEDscript, stop_command: "true"}
@@ -155,6 +166,7 @@ FAILING = ("failing", "hidden", "shop", "job", "talker", "api", "dbcheck", "apic
 FAILURES = (
     *("refused: --requirepass", "refused: -a", "refused: -umonitor", "refused: ***"),
     *("refused ***", "Bearer", "bad line", "HTTP 404", "delivery failed"),
+    "QUOTEDoutput",
 )
 COMMANDS = (
     *("status", "status --check", "cluster health", "history", "metrics", "lb list"),
@@ -290,6 +302,8 @@ def site(tmp_path_factory):
             clusterctl file install /etc/shop/open.ini
             clusterctl file install /etc/shop/open.ini --mode 600
             clusterctl file rollback /etc/shop/open.ini
+            clusterctl file install /etc/shop/gone.ini --mode 600
+            clusterctl file remove /etc/shop/gone.ini --yes
             clusterctl file rollback /etc/shop/shop.ini
             clusterctl config import cib.xml --out imported.yaml || true
             clusterctl config import cib.xml >redirected.yaml || true
@@ -408,6 +422,8 @@ def test_no_report_has_one(site, option):
 
     assert ["online" in each for each in journals] == [True] * 3
     assert {k: markers(text) for k, text in texts.items() if MARKER in text} == {}
+    # No masking can know this one, so only a report leaves it out.
+    assert [name for name, text in texts.items() if "QUOTED" in text] == []
 
 
 def test_restore_exposes_none_and_can_be_undone(site):

@@ -11,6 +11,7 @@ import time
 import pytest
 import yaml
 
+from scripts.lab.waiting import wait_until
 from tests.lab.databases import faults
 from tests.lab.databases.kinds import ALL
 from tests.lab.databases.managers import Clusterd
@@ -31,6 +32,8 @@ SITES += [f"{name}-default" for name, each in DATABASES.items() if each.untuned]
 LAG_SECONDS = 15.0
 WATCH_SECONDS = 40.0
 """Longer than any of the agents needs to create an empty database."""
+START_SECONDS = 420.0
+"""Longer than the start of RabbitMQ waits for the other members."""
 _LAG = """
 table inet lag {{
     chain output {{
@@ -155,9 +158,16 @@ def test_empty_data_directories(site, is_on_all):
     if site.seconds_served(began):
         assert not is_on_all
     else:
-        status = shell(host, "clusterctl status || true")
+        # After an operator's start, the wait counts as planned work for a while.
+        wait_until(
+            "the health FAILED",
+            lambda: site.manager.is_failed(host),
+            timeout=START_SECONDS,
+            interval=2.0,
+            describe=lambda: site.manager.describe(host),
+        )
+        assert not site.seconds_served(began)
         shell(host, "clusterctl resource stop db --yes --wait")
         site.hosts.on_all(f"{empty}; cp -a /srv/kept/. {data}/", names)
         shell(host, "clusterctl cleanup db; clusterctl resource start db --no-wait")
-        assert "FAILED" in status.partition("\n")[0], status
     assert_nothing_lost(site)

@@ -37,6 +37,16 @@ _FILL = f"""
 free=$(df -B1 --output=avail {_DISK} | tail -n 1)
 fallocate -l $((free - (12 << 20))) {_DISK}/ballast
 """
+_FILL_THE_REST = f"""
+while :; do
+    for size in 1M 64K 4K; do
+        while fallocate -o $(stat -c %s {_DISK}/ballast) -l $size {_DISK}/ballast
+        do :; done
+    done 2>/dev/null
+    sleep 0.5
+done
+"""
+"""A write would leave the blocks free that ext4 has only reserved for it."""
 _END = f"fsfreeze --unfreeze {_DISK} || true; rm -f {_DISK}/ballast"
 _PSQL = "runuser -u postgres -- psql shop -c"
 _REDIS = "REDISCLI_AUTH=CHANGE-ME redis-cli"
@@ -52,7 +62,7 @@ FEW_CONNECTIONS = {
 
 DISK_FAULTS = {
     "nearly-full-disk": _FILL,
-    "full-disk": f"{_FILL}while :; do cat /dev/zero >>{_DISK}/ballast; sleep 1; done",
+    "full-disk": _FILL + _FILL_THE_REST,
     "slow-syncs": f"while :; do fsfreeze --freeze {_DISK}; sleep 6;"
     f" fsfreeze --unfreeze {_DISK}; sleep 0.5; done",
 }
@@ -120,7 +130,7 @@ def run_fault(site, fault, *, is_on_all, is_managed):
         shell(primary, "clusterctl resource unmanage db --yes --wait")
     script, began = shlex.quote(site.faults[fault]), time.monotonic()
     try:
-        start = f"systemd-run --collect --unit fault sh -c {script.replace('$', '$$')}"
+        start = f"printf %s {script} >fault; systemd-run --collect --unit fault sh /srv/fault"
         site.hosts.on_all(start, names)
         time.sleep(STATEMENT_SECONDS if fault == "long-statement" else SECONDS)
         served = site.seconds_served(began)

@@ -130,7 +130,7 @@ def run_fault(site, fault, *, is_on_all, is_managed):
         shell(primary, "clusterctl resource unmanage db --yes --wait")
     script, began = shlex.quote(site.faults[fault]), time.monotonic()
     try:
-        start = f"printf %s {script} >fault; systemd-run --collect --unit fault sh /srv/fault"
+        start = f"printf %s {script} >fault; systemd-run -Gu fault sh /srv/fault"
         site.hosts.on_all(start, names)
         time.sleep(STATEMENT_SECONDS if fault == "long-statement" else SECONDS)
         served = site.seconds_served(began)

@@ -310,6 +310,7 @@ def test_member_that_stopped_before_a_power_failure_does_not_start_first(
     assert first.run("stop", timeout=120).code == 0
     assert rabbitmqctl(second, "delete_queue", "deleted").code == 0
     publish(second, "orders")
+    assert rabbitmqctl(third, "eval", "mnesia:sync_log().").code == 0
     cut_power([second, third])
 
     start_all(nodes)
@@ -500,7 +501,7 @@ def test_agent_follows_the_settings_of_rabbitmq(nodes: list[Resource]) -> None:
         (home / "etc/rabbitmq-env.conf").write_text("ERL_EPMD_PORT=4370\n")
         shutil.rmtree(node.directory)  # A reboot.
         start_all([node])
-        assert (home / "disk/data.pid").read_text() == str(node.pid())
+        assert not Path(node.parameters["datadir"], "mnesia", name(node)).exists()
     finally:
         crash(node)
         ctl(node, "epmd", "-port", "4370", "-kill")

@@ -232,8 +232,8 @@ class Admission:
             resource = self._call.instance.partition(":")[0]
             raise BadArguments(
                 f"joining {others} would drop queues that only this node has:"
-                f" {name_some(dropped)}. To keep them, stop RabbitMQ on {others}, and"
-                " run the action `force-boot` here, which loses the newer users and"
+                f" {name_some(dropped)}. To keep them, run the action `force-boot` here"
+                f" and stop RabbitMQ on {others}, which loses the newer users and"
                 f" bindings there; to give them up, run `touch {self._drop_file}`."
                 f" Then run `clusterctl cleanup {resource}`"
             )

@@ -32,6 +32,7 @@ from clusterd.ocf.safe_files import replace_file
 TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
+    from typing import NoReturn
 
 POLL_INTERVAL = 0.5
 """Polling interval in seconds for the other members' states."""
@@ -84,6 +85,8 @@ class Admission:
         self._states.tell(BLANK if self._is_blank else DATA)
         until, told = time.monotonic() + REPORT_TIMEOUT, ""
         while (plan := self._plan(has_lost=has_lost, until=until)).wait:
+            if plan.needs_operator:
+                self._refuse_with_all(plan.wait)
             self._publish_order(has_claim=plan.is_first)
             if not self._call.remaining(reserve=2.0):
                 raise Failed(plan.wait)
@@ -242,10 +245,13 @@ class Admission:
         if self._may_be_new:
             return
         if problem := Memory(self._call).missing_data():
-            # The others must see this node's state, to report the same cause.
-            time.sleep(min(4 * POLL_INTERVAL, self._call.remaining(reserve=2.0)))
-            raise BadArguments(problem)
+            self._refuse_with_all(problem)
         self._may_be_new = True
+
+    def _refuse_with_all(self, why: str) -> "NoReturn":
+        """Fail once the others have seen this node's state, and so the same cause."""
+        time.sleep(min(4 * POLL_INTERVAL, self._call.remaining(reserve=2.0)))
+        raise BadArguments(why)
 
     def _force_load(self) -> None:
         """Keep Mnesia from waiting for the nodes that now wait for this one."""

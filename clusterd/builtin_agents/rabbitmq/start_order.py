@@ -39,10 +39,14 @@ class StartPlan:
 
     `wait` is the reason not to start yet, if any. `is_first` means that it starts while
     the others wait; together with `wait`, that it must announce this first.
+    `needs_operator`: the wait cannot end by itself.
     """
 
-    def __init__(self, *, wait: str = "", is_first: bool = False) -> None:
+    def __init__(
+        self, *, wait: str = "", is_first: bool = False, needs_operator: bool = False
+    ) -> None:
         self.wait = wait
+        self.needs_operator = needs_operator
         self.is_first = is_first
 
 
@@ -75,8 +79,15 @@ def plan_start(
             wait=f"waiting for {', '.join(missing)} to report whether RabbitMQ has data"
             " there"
         )
+    known = {e: _without(failed or {}, e, reports[e]) for e in with_data}
+    if known and is_ordered and not missing and _newest(known) is None:
+        blank = ", ".join(each for each in members if each not in known)
+        return StartPlan(
+            wait=f"the data directory on {blank} is empty, and may have had the newest"
+            " data; mount or restore it, or see action `force-boot`",
+            needs_operator=True,
+        )
     if own.state == DATA and is_ordered:
-        known = {e: _without(failed or {}, e, reports[e]) for e in with_data}
         return _plan_with_mnesia(here, known)
     first = (with_data or members)[0]
     if first == here:

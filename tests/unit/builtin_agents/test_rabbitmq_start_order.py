@@ -84,3 +84,10 @@ def test_wait_names_the_absent_node_and_the_override():
 )
 def test_node_that_cannot_start_is_awaited_only_if_it_ran_last(reports, failed, first):
     assert launched(parse(reports), failed=parse(failed)) == first
+
+
+@pytest.mark.parametrize("here", MEMBERS)
+def test_all_members_name_the_empty_directory_that_they_would_wait_for(here):
+    plan = plan_start(here, MEMBERS, parse("a=- b=abc c=abc"))
+
+    assert (plan.needs_operator, "on a is empty" in plan.wait) == (True, True)

@@ -14,6 +14,10 @@ from tests.lab.howto.page import scripts, section
 
 _RABBITMQ_PAGE = section("run-rabbitmq.md")
 _AMQP = f"ip link set lo up; {' '.join(CLIENT)}"  # pika needs the loopback address.
+_EMPTY_MNESIA = """
+rm -rf /var/lib/rabbitmq/mnesia  # This machine may have some data.
+install -d -o rabbitmq -g rabbitmq /var/lib/rabbitmq/mnesia
+"""
 
 
 def _rabbitmq_configuration():
@@ -28,7 +32,7 @@ def _rabbitmq_configuration():
 
 RABBITMQ = Kind(
     configuration=_rabbitmq_configuration(),
-    setup=[(ALL, "rm -rf /var/lib/rabbitmq/mnesia"), scripts(_RABBITMQ_PAGE)[0]],
+    setup=[scripts(_RABBITMQ_PAGE)[0], (ALL, _EMPTY_MNESIA)],
     packages=("rabbitmq-server",),
     protocol="amqp",
     create="rabbitmqctl add_user app CHANGE-ME\n"

@@ -72,7 +72,7 @@ SERVER_FAULTS = {
         f" SELECT pg_sleep({STATEMENT_SECONDS})'",
         "backup-lock": f"{_PSQL} \"SELECT pg_backup_start('backup', true);"
         f' LOCK t IN ACCESS SHARE MODE; SELECT pg_sleep({SECONDS})"',
-        "connections": _HOLD.format(100, f"{_PSQL} 'SELECT pg_sleep({SECONDS})'"),
+        "connections": _HOLD.format(100, f"sleep {SECONDS} | {_PSQL} '' -f -"),
     },
     "galera": {
         "long-statement": "mariadb shop -e 'CREATE TABLE IF NOT EXISTS slow"  # noqa: S608
@@ -157,4 +157,5 @@ def test_management_does_not_make_a_fault_worse(site, fault, is_on_all):
 
     assert served >= alone[0] - SWITCHOVER_SECONDS
     assert down <= alone[1]
+    site.await_whole()  # The fault's sessions may outlast it.
     assert site.result().lost == 0 or site.kind.protocol == "redis"

@@ -18,7 +18,7 @@ from tests.lab.databases.managers import Clusterd
 from tests.lab.databases.shipped import DATABASES
 from tests.lab.databases.site import running_site
 from tests.lab.debian import clusterd_package
-from tests.lab.howto.page import shell
+from tests.lab.howto.page import TIMEOUT, shell
 
 pytestmark = [
     pytest.mark.lab,
@@ -32,8 +32,6 @@ SITES += [f"{name}-default" for name, each in DATABASES.items() if each.untuned]
 LAG_SECONDS = 15.0
 WATCH_SECONDS = 40.0
 """Longer than any of the agents needs to create an empty database."""
-START_SECONDS = 420.0
-"""Longer than the start of RabbitMQ waits for the other members."""
 _LAG = """
 table inet lag {{
     chain output {{
@@ -162,7 +160,7 @@ def test_empty_data_directories(site, is_on_all):
         wait_until(
             "the health FAILED",
             lambda: site.manager.is_failed(host),
-            timeout=START_SECONDS,
+            timeout=TIMEOUT,
             interval=2.0,
             describe=lambda: site.manager.describe(host),
         )

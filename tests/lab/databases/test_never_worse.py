@@ -157,5 +157,6 @@ def test_management_does_not_make_a_fault_worse(site, fault, is_on_all):
 
     assert served >= alone[0] - SWITCHOVER_SECONDS
     assert down <= alone[1]
-    site.await_whole()  # The fault's sessions may outlast it.
-    assert site.result().lost == 0 or site.kind.protocol == "redis"
+    site.await_whole()
+    with site.paused_writer() as acknowledged:
+        assert acknowledged <= site.stored() or site.kind.protocol == "redis"

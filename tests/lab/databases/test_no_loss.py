@@ -165,7 +165,8 @@ def test_empty_data_directories(site, is_on_all):
             describe=lambda: site.manager.describe(host),
         )
         assert not site.seconds_served(began)
-        shell(host, "clusterctl resource stop db --yes --wait")
+        # A start that is still pending fails, and the command reports that.
+        shell(host, "clusterctl resource stop db --yes --wait || true")
         site.hosts.on_all(f"{empty}; cp -a /srv/kept/. {data}/", names)
         shell(host, "clusterctl cleanup db; clusterctl resource start db --no-wait")
     assert_nothing_lost(site)

@@ -441,6 +441,28 @@ def test_monitor_fails_a_node_that_a_restart_repairs(nodes: list[Resource]) -> N
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
 @pytest.mark.long
+def test_stopped_raft_log_ends_a_node_unless_other_queues_are_in_use(
+    nodes: list[Resource],
+) -> None:
+    (node,) = nodes
+    start_all(nodes)
+    publish = ("publish", "127.0.0.1", "orders", "classic", "1000000000")
+    stop_log = "supervisor:terminate_child(ra_systems_sup, quorum_queues)."
+    with subprocess.Popen(
+        [*node.inside, *CLIENT, *publish], stdout=subprocess.DEVNULL
+    ) as publisher:
+        wait("the queue", lambda: "orders" in rabbitmqctl(node, "list_queues").stdout)
+        assert rabbitmqctl(node, "eval", stop_log).code == 0
+        in_use = [examine(node) for _ in range(3)]
+        publisher.kill()
+
+    assert [each.code for each in in_use] == [190] * 3
+    assert "the Raft log of quorum_queues has stopped" in in_use[-1].reason
+    await_code(node, 1, "the Raft log of quorum_queues has stopped")
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
 def test_virtual_host_that_cannot_start_causes_no_restart(
     nodes: list[Resource],
 ) -> None:

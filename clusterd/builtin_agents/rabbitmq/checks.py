@@ -182,6 +182,14 @@ class Examination:
             self.helps_to_restart = True
             why = f"{_describe_vhosts(restartable)}; run `rabbitmqctl restart_vhost`"
             return Outage(why, is_certain=not health.has_clients)
+        if health.stopped_logs:
+            self.helps_to_restart = True
+            why = (
+                f"the Raft log of {' and '.join(health.stopped_logs)} has stopped on"
+                " this node; free disk space if it is short, then restart RabbitMQ here"
+            )
+            is_in_use = health.has_clients and health.has_running_queues
+            return Outage(why, is_certain=not is_in_use)
         return None
 
     def _grade_refusal(self, problem: str, others: "Sequence[str]") -> Outage:

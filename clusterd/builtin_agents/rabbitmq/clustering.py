@@ -21,8 +21,12 @@ class Health:
     uses_khepri: bool = False
     members: "Sequence[str]" = ()
     stopped_vhosts: "Sequence[str]" = ()
+    stopped_logs: "Sequence[str]" = ()
+    """The Raft systems whose write-ahead log has ended, as it does on a full disk."""
+    has_running_queues: bool = True
+    """False if all queues are quorum queues, and their log has ended."""
     has_clients: bool = True
-    """Whether a client is connected; it is looked at only with a stopped vhost."""
+    """Whether a client is connected; it is looked at only if something has stopped."""
     amqp_listeners: "Sequence[tuple[str, str, int]]" = ()
     """The protocol, address and port of each; those without TLS come first.
 

@@ -44,6 +44,10 @@ rabbit_json:encode(case rabbit:is_running() of
     true ->
         Split = Try(fun() -> rabbit_node_monitor:partitions() end, []),
         Stopped = rabbit_vhost_sup_sup:check(),
+        Logs = Try(fun() -> [S || S <- [quorum_queues, coordination],
+            #{names := #{wal := Wal}} <- [ra_system:fetch(S)],
+            whereis(Wal) =:= undefined] end, []),
+        IsQuorum = fun(Q) -> amqqueue:get_type(Q) =:= rabbit_quorum_queue end,
         #{
             alarms => lists:map(Alarm, rabbit_alarm:get_alarms()),
             running_nodes => Running(),
@@ -51,7 +55,10 @@ rabbit_json:encode(case rabbit:is_running() of
             members => Members(),
             uses_khepri => IsKhepri(),
             stopped_vhosts => Stopped,
-            has_clients => Stopped =:= [] orelse
+            stopped_logs => Logs,
+            has_running_queues => not lists:member(quorum_queues, Logs) orelse Try(
+                fun() -> not lists:all(IsQuorum, rabbit_amqqueue:list()) end, true),
+            has_clients => Stopped ++ Logs =:= [] orelse
                 Try(fun() -> rabbit_networking:local_connections() =/= [] end, true),
             amqp_listeners => lists:sort([
                 [element(3, L), Address(element(5, L)), element(6, L)]

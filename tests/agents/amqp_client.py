@@ -27,6 +27,7 @@ def main(action, host, queue, kind="", count=0, seconds=120):
             channel.basic_publish("", queue, str(number), persistent, mandatory=True)
             print(number, flush=True)  # noqa: T201  # The result.
     elif action == "read":
+        channel.basic_qos(prefetch_count=65535)  # A quorum queue sends 2,000 without.
         for _, _, body in channel.consume(queue, inactivity_timeout=3):
             if body is None:
                 break

@@ -447,7 +447,10 @@ def test_stopped_raft_log_ends_a_node_unless_other_queues_are_in_use(
     (node,) = nodes
     start_all(nodes)
     publish = ("publish", "127.0.0.1", "orders", "classic", "1000000000")
-    stop_log = "supervisor:terminate_child(ra_systems_sup, quorum_queues)."
+    stop_log = (  # As on a full disk, it crashes until its supervisors give up.
+        "[{catch exit(whereis(ra_log_wal), kill), timer:sleep(50)}"
+        " || _ <- lists:seq(1, 100)]."
+    )
     with subprocess.Popen(
         [*node.inside, *CLIENT, *publish], stdout=subprocess.DEVNULL
     ) as publisher:

@@ -120,10 +120,16 @@ def servers_down(site):
     return site.hosts.on_all(script).count("")
 
 
-def run_fault(site, fault, *, is_on_all, is_managed):
-    """Return the seconds in which the client was served, and the servers left down."""
+def await_recovery(site):
+    """After a cleanup, `status` lacks a server's fault until the next monitor."""
+    site.await_service()
     site.await_whole()
     site.await_service()
+
+
+def run_fault(site, fault, *, is_on_all, is_managed):
+    """Return the seconds in which the client was served, and the servers left down."""
+    await_recovery(site)
     primary = site.primary()
     names = ALL if is_on_all else [primary.name]
     if not is_managed:
@@ -157,6 +163,6 @@ def test_management_does_not_make_a_fault_worse(site, fault, is_on_all):
 
     assert served >= alone[0] - SWITCHOVER_SECONDS
     assert down <= alone[1]
-    site.await_whole()
+    await_recovery(site)
     with site.paused_writer() as acknowledged:
         assert acknowledged <= site.stored() or site.kind.protocol == "redis"

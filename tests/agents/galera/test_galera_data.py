@@ -121,7 +121,7 @@ def test_member_that_is_restored_from_a_backup_catches_up(nodes, lost):
     assert rows(second) == {1}
 
 
-def test_original_data_is_kept_after_the_cluster_was_restored(nodes):
+def test_original_data_is_kept_after_the_cluster_was_restored(board, nodes):
     first, second = nodes
     form(nodes)
     must(first, "stop")
@@ -131,6 +131,7 @@ def test_original_data_is_kept_after_the_cluster_was_restored(nodes):
     restore(first)
     data, original = home(second) / "data", home(second) / "original"
     data.rename(original)
+    board.forget("memory-db-data")
     for action in ("start", "promote"):
         for each in nodes:
             must(each, action)
@@ -144,11 +145,12 @@ def test_original_data_is_kept_after_the_cluster_was_restored(nodes):
     assert_refused(second, "only up to a bootstrap")
 
 
-def test_data_of_another_cluster_is_kept_until_the_operator_moves_it(nodes):
+def test_data_of_another_cluster_is_kept_until_the_operator_moves_it(board, nodes):
     first, second = nodes
     form([second.having(members="n2=192.0.2.2")])
     insert(second, 1)
     must(second, "stop")
+    board.forget("memory-db-data")
     form([first.having(members="n1=192.0.2.1")])
 
     must(second, "start")

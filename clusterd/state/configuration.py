@@ -35,6 +35,7 @@ from clusterd.state.load_balancers import api_records
 from clusterd.state.promotions import accept_outdated
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.removed import remember_removed
+from clusterd.state.renames import follow_renames
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
     Accepted,
@@ -102,6 +103,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             each for each in state.api_balancers if each.name not in command.adopted
         ),
     )
+    changed = follow_renames(changed, state.configuration)
     changed = after_configuration_change(changed, state.configuration)
     held = describe_changes(state.status.holds, holds)
     event = entry(

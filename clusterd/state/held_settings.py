@@ -4,7 +4,7 @@ A primitive that is under such a hold stays under one for as long as it exists, 
 under another name or in another group.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
@@ -20,6 +20,7 @@ from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone, Primitive, Resource
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import Configure
+from clusterd.state.renames import primitives_in, successor
 from clusterd.state.replicated import Replicated
 
 _NAMED_MAX = 5
@@ -57,7 +58,7 @@ def carry(holds: Iterable[Hold], old: Configuration, new: Configuration) -> list
 def heirs(hold: Hold, old: Configuration, new: Configuration) -> list[ResourceName]:
     """Return the resources in `new` that were under the hold, and would escape it."""
     held = targets(old, hold.resource)
-    found = (_successor(each, old, new) for top in held for each in _primitives(top))
+    found = (successor(each, old, new) for top in held for each in primitives_in(top))
     escaped = {
         name
         for name in found
@@ -66,7 +67,7 @@ def heirs(hold: Hold, old: Configuration, new: Configuration) -> list[ResourceNa
     }
     names = []
     for each in (e for top in new.resources for e in nested(top)) if escaped else ():
-        parts = {part.name for part in _primitives(each)}
+        parts = {part.name for part in primitives_in(each)}
         # A renamed group or clone takes the hold as a whole.
         if parts and parts <= escaped and isinstance(each, Primitive | type(held[0])):
             escaped -= parts
@@ -85,29 +86,6 @@ def describe_changes(before: Iterable[Hold], after: Iterable[Hold]) -> str:
     ]
     more = len(phrases) - _NAMED_MAX
     return ", ".join(phrases[:_NAMED_MAX]) + (f" and {more} more" if more > 0 else "")
-
-
-def _primitives(resource: Resource) -> Iterator[Primitive]:
-    return (each for each in nested(resource) if isinstance(each, Primitive))
-
-
-def _successor(
-    primitive: Primitive, old: Configuration, new: Configuration
-) -> ResourceName | None:
-    """Return the name of a primitive in `new`, or None if it was removed.
-
-    It was renamed if exactly one added primitive has its agent and parameters.
-    """
-    if new.top_of(primitive.name) is not None:
-        return primitive.name
-    alike = [
-        each.name
-        for top in new.resources
-        for each in _primitives(top)
-        if old.top_of(each.name) is None
-        if (each.agent, each.params) == (primitive.agent, primitive.params)
-    ]
-    return alike[0] if len(alike) == 1 else None
 
 
 def _is_promotable(top: Resource | None) -> bool:

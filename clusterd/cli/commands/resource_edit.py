@@ -245,7 +245,7 @@ def rename(
 ) -> int:
     """Rename a resource, group or clone and update its constraints.
 
-    A running resource is stopped under the old NAME and started under the NEW one.
+    A running primitive is stopped under the old NAME and started under the NEW one.
 
     Examples:
       clusterctl resource rename vip public-vip --dry-run

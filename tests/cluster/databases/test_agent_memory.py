@@ -1,6 +1,9 @@
 """What an agent has the cluster remember lasts as long as its resource."""
 
+import re
 from dataclasses import replace
+
+import pytest
 
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.state.attributes import with_attributes
@@ -32,6 +35,17 @@ def test_memory_outlasts_a_stop_and_is_deleted_with_the_resource():
 
     apply(world, PLAIN.replace("process}", "process, target-role: stopped}"))
     assert names(world.state(N1).status.attributes) == NAMES
+
+    apply(world, "resources: {}")
+    assert names(world.state(N1).status.attributes) == ["other"]
+
+
+@pytest.mark.parametrize("params", ["", "params: {v: other}, "])
+def test_memory_follows_a_rename_and_ends_with_the_new_name(params):
+    world = remembering()
+
+    apply(world, re.sub(r"\bdb\b", "sql", PLAIN).replace("meta:", f"{params}meta:", 1))
+    assert names(world.state(N1).status.attributes) == ["memory-sql-data", "other"]
 
     apply(world, "resources: {}")
     assert names(world.state(N1).status.attributes) == ["other"]

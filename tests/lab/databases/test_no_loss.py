@@ -140,6 +140,26 @@ def test_reboot_while_replicas_lag(site):
     assert_nothing_lost(site)
 
 
+def test_rename_of_the_clone_and_of_its_primitive(site):
+    host, primitive = (
+        site.primary(),
+        site.kind.configuration["clones"]["db"]["resource"],
+    )
+    rename = "clusterctl resource rename {} {} --yes --wait"
+
+    shell(host, rename.format("db", "other"))
+    time.sleep(WATCH_SECONDS)
+    events = shell(host, f"clusterctl events --since {WATCH_SECONDS:.0f}s")
+    assert "failed" not in events
+    assert " OK " in shell(host, "clusterctl status").splitlines()[0]
+    shell(host, rename.format("other", "db"))
+    for names in ((primitive, "server"), ("server", primitive)):
+        shell(host, rename.format(*names))
+        site.await_whole()
+
+    assert_nothing_lost(site)
+
+
 @pytest.mark.parametrize("is_on_all", [False, True], ids=["one", "all"])
 def test_empty_data_directories(site, is_on_all):
     """The database serves with every write, or else waits until its data is back."""

@@ -456,7 +456,7 @@ def test_replicas_that_apply_a_long_cascade_do_not_fail(nodes):
             seen = keep_monitoring(nodes, 25)
         assert [rows(each) for each in replicas] == [{-1}] * 2  # They are still at it.
 
-    assert {code for code, _ in seen} <= {8, 191}, seen
+    assert [each for each in seen if each[0] not in (8, 191)] == []
     assert not any("commits nothing" in reason for _, reason in seen), seen
 
 
@@ -518,7 +518,7 @@ def test_busy_servers_with_slow_syncs_neither_fail_nor_stop_serving(nodes):
         seen = keep_monitoring(nodes, BUSY_SECONDS)
         assert {each.poll() for each in load} == {None}
 
-    assert {code for code, _ in seen} <= {8, 191}, seen
+    assert [each for each in seen if each[0] not in (8, 191)] == []
     assert not any(reason.startswith("not serving") for _, reason in seen), seen
     assert sql(nodes[1], "SELECT i, j FROM shop.t WHERE j > 0")
 

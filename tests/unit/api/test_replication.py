@@ -63,6 +63,7 @@ def test_tool_prints_what_it_has_stored(tmp_path):
         "outdated": "",
         "available": "n1 n2 n3",
         "forced": "",
+        "moves": "0",
     }
 
 
@@ -79,7 +80,8 @@ def test_target_of_an_overriding_move_is_forced(tmp_path):
     move = Move(resource="dbs", node="n2", source=None, accepts_outdated=True)
     backend.commit(StartMove(move=move))
 
-    assert read(tmp_path, backend)["forced"] == "n2"
+    printed = read(tmp_path, backend)
+    assert (printed["forced"], printed["moves"]) == ("n2", "1")
 
 
 @pytest.mark.parametrize(

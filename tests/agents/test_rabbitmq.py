@@ -441,27 +441,24 @@ def test_monitor_fails_a_node_that_a_restart_repairs(nodes: list[Resource]) -> N
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
 @pytest.mark.long
-def test_stopped_raft_log_ends_a_node_unless_other_queues_are_in_use(
+def test_stopped_raft_log_ends_a_node_unless_it_has_other_queues(
     nodes: list[Resource],
 ) -> None:
     (node,) = nodes
     start_all(nodes)
-    publish = ("publish", "127.0.0.1", "orders", "classic", "1000000000")
+    assert client(node, "publish", "orders", "classic", "1") == ["0"]
     stop_log = (  # As on a full disk, it crashes until its supervisors give up.
         "[{catch exit(whereis(ra_log_wal), kill), timer:sleep(50)}"
         " || _ <- lists:seq(1, 100)]."
     )
-    with subprocess.Popen(
-        [*node.inside, *CLIENT, *publish], stdout=subprocess.DEVNULL
-    ) as publisher:
-        wait("the queue", lambda: "orders" in rabbitmqctl(node, "list_queues").stdout)
-        assert rabbitmqctl(node, "eval", stop_log).code == 0
-        in_use = [examine(node) for _ in range(3)]
-        publisher.kill()
 
-    assert [each.code for each in in_use] == [190] * 3
-    assert "the Raft log of quorum_queues has stopped" in in_use[-1].reason
-    await_code(node, 1, "the Raft log of quorum_queues has stopped")
+    assert rabbitmqctl(node, "eval", stop_log).code == 0
+
+    outcomes = [examine(node) for _ in range(3)]
+    assert [each.code for each in outcomes] == [190] * 3
+    assert outcomes[-1].reason.startswith("not serving: the Raft log of quorum_queues")
+    assert rabbitmqctl(node, "delete_queue", "orders").code == 0
+    await_code(node, 1, "the Raft log of quorum_queues")
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)

@@ -188,8 +188,7 @@ class Examination:
                 f"the Raft log of {' and '.join(health.stopped_logs)} has stopped on"
                 " this node; free disk space if it is short, then restart RabbitMQ here"
             )
-            is_in_use = health.has_clients and health.has_running_queues
-            return Outage(why, is_certain=not is_in_use)
+            return Outage(why, is_certain=not health.has_running_queues)
         return None
 
     def _grade_refusal(self, problem: str, others: "Sequence[str]") -> Outage:

@@ -26,7 +26,7 @@ class Health:
     has_running_queues: bool = True
     """False if all queues are quorum queues, and their log has ended."""
     has_clients: bool = True
-    """Whether a client is connected; it is looked at only if something has stopped."""
+    """Whether a client is connected; it is looked at only with a stopped vhost."""
     amqp_listeners: "Sequence[tuple[str, str, int]]" = ()
     """The protocol, address and port of each; those without TLS come first.
 

@@ -58,8 +58,10 @@ rabbit_json:encode(case rabbit:is_running() of
             stopped_logs => Logs,
             has_running_queues => not lists:member(quorum_queues, Logs) orelse Try(
                 fun() -> not lists:all(IsQuorum, rabbit_amqqueue:list()) end, true),
-            has_clients => Stopped ++ Logs =:= [] orelse
-                Try(fun() -> rabbit_networking:local_connections() =/= [] end, true),
+            has_clients => Stopped =:= [] orelse
+                Try(fun() -> rabbit_networking:local_connections() =/= [] end, true)
+                orelse Try(fun() ->
+                    rabbit_networking:local_non_amqp_connections() =/= [] end, false),
             amqp_listeners => lists:sort([
                 [element(3, L), Address(element(5, L)), element(6, L)]
                 || L <- rabbit_networking:node_listeners(node()),

@@ -158,8 +158,8 @@ def prepare_start(instance: Instance, site: Configuration, *, is_first: bool) ->
         with suppress(OSError):  # Redis reports a missing directory.
             if not is_writable(site.directory, user):
                 raise Failed(f"user `{user}` cannot write to {site.directory}")
-    if not site.is_persistent:  # Such servers can share a directory.
-        name = f"clusterd-{instance.call.instance.partition(':')[0]}.rdb"
+    if not site.is_persistent:
+        name = _snapshot_name(instance)
         lines.append(f"dbfilename {_quoted(name)}")
         saved = site.resolve(site.dbfilename)
         if is_first and site.directory.startswith("/") and Path(saved).exists():
@@ -199,6 +199,19 @@ def _default_directory(instance: Instance) -> str:
         directory = home if Path(home).is_dir() else "/"
         memory.keep_setting("dir", directory)
     return directory
+
+
+def _snapshot_name(instance: Instance) -> str:
+    """Name the snapshot of a server without persistence, which may share its directory.
+
+    The name stays when the resource is renamed, or gets another port.
+    """
+    memory = Memory(instance.call)
+    if not (name := memory.setting("dbfilename")):
+        resource = instance.call.instance.partition(":")[0]
+        name = f"clusterd-{resource}-{instance.endpoint(instance.node)[1]}.rdb"
+        memory.keep_setting("dbfilename", name)
+    return name
 
 
 def _port_line(instance: Instance) -> str:

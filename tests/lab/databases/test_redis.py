@@ -53,10 +53,10 @@ def test_planned_work_loses_no_write_without_persistence(request, tmp_path):
             assert site.result().lost == 0
         site.await_whole()
 
-        shell(
-            primary,
-            "clusterctl resource stop db --wait; clusterctl resource start db --wait",
-        )
+        name = site.kind.configuration["clones"]["db"]["resource"]
+        shell(primary, "clusterctl resource stop db --wait")
+        shell(primary, f"clusterctl resource rename {name} renamed --yes --wait")
+        shell(primary, "clusterctl resource start db --wait")
         site.await_whole()
         shell(primary, "clusterctl move db --yes --wait")
 

@@ -247,8 +247,8 @@ AGENT_MEMORY_FORMAT = 7
 """What an agent has the cluster remember is deleted with its resource, and restored
 from a backup. Before, it is a cluster attribute like any other."""
 RENAMED_DATA_FORMAT = 7
-"""The records of a clone, and the memory of its agents, follow a rename. Before, they
-end with the old name."""
+"""A resource's records, bans and moves, and its agent's memory, follow a rename.
+Before, they stay with the old name or end."""
 FILE_ACCESS_FORMAT = 7
 """Every full member can say who may read the file at a path. Before, an old daemon
 refuses such a query."""

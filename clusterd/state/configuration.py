@@ -35,7 +35,7 @@ from clusterd.state.load_balancers import api_records
 from clusterd.state.promotions import accept_outdated
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.removed import remember_removed
-from clusterd.state.renames import follow_renames
+from clusterd.state.renames import follow_renames, refuse_renamed_primary
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
     Accepted,
@@ -83,8 +83,10 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     new = api_records.with_api_balancers(state, declared, command.adopted)
     if isinstance(new, Refused):
         return state, new
-    if refused := refuse_orphans(state, new) or _refuse_exclusive(state, new):
-        return state, refused
+    for refuse in (refuse_orphans, _refuse_exclusive, refuse_renamed_primary):
+        if refused := refuse(state, new):
+            return state, refused
+    held = replace(state, status=replace(state.status, holds=holds))
     version = ConfigVersion(
         version=state.version + 1,
         text=command.text,
@@ -97,18 +99,17 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         state,
         cluster=state.cluster if name == Configuration().cluster_name else name,
         configuration=new,
-        status=replace(state.status, holds=holds),
+        status=follow_renames(held, new).status,
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
         api_balancers=tuple(
             each for each in state.api_balancers if each.name not in command.adopted
         ),
     )
-    changed = follow_renames(changed, state.configuration)
     changed = after_configuration_change(changed, state.configuration)
-    held = describe_changes(state.status.holds, holds)
+    note = describe_changes(state.status.holds, holds)
     event = entry(
         "configured",
-        f"configuration v{version.version}{held and f' ({held})'}",
+        f"configuration v{version.version}{note and f' ({note})'}",
         command.wall,
         author=command.author,
         cause=command.message,

@@ -1,17 +1,26 @@
-"""Recognize renamed resources, and pass on what the cluster knows about their data."""
+"""Recognize renamed resources, and pass on what the cluster knows about them."""
 
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from typing import TypeVar
 
+from clusterd.model.activity import may_be_promoted
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import RENAMED_DATA_FORMAT
-from clusterd.model.held_settings import nested
+from clusterd.model.held_settings import SETTING_KINDS, nested, setting_holds
+from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import Clone, Primitive, Resource
+from clusterd.model.status import Status
 from clusterd.state.replicated import Replicated
+from clusterd.state.replication import replicated_primitive
+from clusterd.state.reply import Refused, not_safe
 
+R = TypeVar("R")
 _Names = Mapping[ResourceName, ResourceName]
+"""The new name of each former one."""
 
 
 def successor(
@@ -38,57 +47,119 @@ def primitives_in(resource: Resource) -> Iterator[Primitive]:
     return (each for each in nested(resource) if isinstance(each, Primitive))
 
 
-def follow_renames(state: Replicated, old: Configuration) -> Replicated:
-    """Move the records of clones and the memory of agents to their new names."""
-    if state.format < RENAMED_DATA_FORMAT:
-        return state
-    if not (names := dict(_renamed_in_clones(old, state.configuration))):
+def refuse_renamed_primary(state: Replicated, new: Configuration) -> Refused | None:
+    """Refuse a new name for a running primary that keeps a replication record.
+
+    It would be demoted under its former name, and so could not record its replicas.
+    """
+    names = _new_names(state, new) if state.status.replications else {}
+    for record in state.status.replications:
+        primitive = replicated_primitive(state.configuration, record.clone)
+        if primitive is None or primitive.name not in names:
+            continue
+        member = state.member(record.primary)
+        history = state.status.of(record.primary, primitive.name)
+        if member and member.state is MemberState.ONLINE and may_be_promoted(history):
+            return not_safe(
+                f"{primitive.name} cannot be renamed while it is promoted on"
+                f" {record.primary}: all its servers would stop without a handover",
+                hint=f"clusterctl resource stop {record.clone} --wait",
+            )
+    return None
+
+
+def follow_renames(state: Replicated, new: Configuration) -> Replicated:
+    """Move records, holds and agents' memory to the names that they have in `new`.
+
+    The holds that keep a setting are left to `held_settings`.
+    """
+    if not (names := _new_names(state, new)):
         return state
     status = state.status
-    rejoins = (replace(e, clone=names.get(e.clone, e.clone)) for e in status.rejoins)
+    holds = (each for each in status.holds if each.kind not in SETTING_KINDS)
+    rejoins = _moved(status.rejoins, "clone", names)
     # A former resource with the new name may have left its memory; that is replaced.
     by_age = sorted(status.attributes, key=lambda each: each.writer in names)
-    moved = (_with_new_writer(each, names) for each in by_age)
-    attributes = {(each.node, each.name, each.kind.value): each for each in moved}
+    written = (_with_new_writer(each, names) for each in by_age)
+    attributes = {(each.node, each.name, each.kind.value): each for each in written}
     status = replace(
         status,
-        promotions=tuple(
-            replace(e, clone=names.get(e.clone, e.clone)) for e in status.promotions
-        ),
-        replications=tuple(
-            replace(e, clone=names.get(e.clone, e.clone)) for e in status.replications
-        ),
+        holds=(*_moved(holds, "resource", names), *setting_holds(status.holds)),
+        moves=_moved(status.moves, "resource", names),
+        promotions=_moved(status.promotions, "clone", names),
+        replications=_moved(status.replications, "clone", names),
         rejoins=tuple(sorted(rejoins, key=lambda each: (each.clone, each.node))),
         attributes=tuple(attributes[key] for key in sorted(attributes)),
     )
     return replace(state, status=status)
 
 
-def _renamed_in_clones(
-    old: Configuration, new: Configuration
+def _new_names(state: Replicated, new: Configuration) -> _Names:
+    """Return the renames of the resources that have something to pass on.
+
+    If two of them would get the same name, neither counts as renamed.
+    """
+    if state.format < RENAMED_DATA_FORMAT:
+        return {}
+    old, known = state.configuration, _known_names(state.status)
+    tops = (e for e in old.resources if any(part.name in known for part in nested(e)))
+    names = dict(pair for each in tops for pair in _names_in(each, old, new))
+    counts = Counter(names.values())
+    return {a: b for a, b in names.items() if a != b and counts[b] == 1}
+
+
+def _known_names(status: Status) -> set[str | None]:
+    return {
+        *(each.resource for each in status.holds if each.kind not in SETTING_KINDS),
+        *(each.resource for each in status.moves),
+        *(each.clone for each in status.promotions),
+        *(each.clone for each in status.replications),
+        *(each.writer for each in status.attributes if each.is_agent_memory),
+    }
+
+
+def _names_in(
+    top: Resource, old: Configuration, new: Configuration
 ) -> Iterator[tuple[ResourceName, ResourceName]]:
-    """Yield the former and the new name of each renamed clone or cloned primitive."""
-    for clone in (each for each in old.resources if isinstance(each, Clone)):
-        for primitive in primitives_in(clone):
-            name = successor(primitive, old, new) or _replacement(clone, old, new)
-            top = new.top_of(name) if name else None
-            if name and name != primitive.name:
-                yield primitive.name, name
-            is_added = isinstance(top, Clone) and old.top_of(top.name) is None
-            if top and is_added and new.top_of(clone.name) is None:
-                yield clone.name, top.name
+    """Yield the former and the new name of a resource and of its primitives."""
+    homes = {}
+    for primitive in primitives_in(top):
+        name = successor(primitive, old, new) or _replacement(top, old, new)
+        if name and (home := new.top_of(name)):
+            homes[home.name] = home
+            yield primitive.name, name
+    match list(homes.values()):
+        case [home] if type(home) is type(top) and not isinstance(top, Primitive):
+            # Its members may also have joined another group, which keeps its name.
+            joined = old.top_of(home.name) or home
+            if joined is top or joined is home or not _share_members(joined, home):
+                yield top.name, home.name
+
+
+def _share_members(one: Resource, other: Resource) -> bool:
+    names = {each.name for each in primitives_in(one)}
+    return any(each.name in names for each in primitives_in(other))
 
 
 def _replacement(
-    clone: Clone, old: Configuration, new: Configuration
+    top: Resource, old: Configuration, new: Configuration
 ) -> ResourceName | None:
     """Return the added primitive that runs the same agent in the same clone."""
-    match clone.child, new.top_of(clone.name):
-        case Primitive(agent=agent), Clone(child=Primitive() as child) if (
-            child.agent == agent and old.top_of(child.name) is None
-        ):
-            return child.name
+    match top, new.top_of(top.name):
+        case Clone(child=Primitive() as before), Clone(child=Primitive() as after):
+            if after.agent == before.agent and old.top_of(after.name) is None:
+                return after.name
     return None
+
+
+def _moved(records: Iterable[R], field: str, names: _Names) -> tuple[R, ...]:
+    """Rename the records; those that a former owner of a new name has left go."""
+    taken = set(names.values()) - names.keys()
+    return tuple(
+        replace(each, **{field: names.get(name, name)})  # type: ignore[type-var]
+        for each in records
+        if (name := getattr(each, field)) not in taken
+    )
 
 
 def _with_new_writer(attribute: NodeAttribute, names: _Names) -> NodeAttribute:

@@ -154,10 +154,10 @@ def test_rename_of_the_clone_and_of_its_primitive(site):
     assert " OK " in shell(host, "clusterctl status").splitlines()[0]
     shell(host, rename.format("other", "db"))
     for names in ((primitive, "server"), ("server", primitive)):
+        shell(host, "clusterctl resource stop db --yes --wait")
         shell(host, rename.format(*names))
-        site.await_whole()
-
-    assert_nothing_lost(site)
+        shell(host, "clusterctl resource start db --yes --wait")
+        assert_nothing_lost(site)
 
 
 @pytest.mark.parametrize("is_on_all", [False, True], ids=["one", "all"])

@@ -120,18 +120,6 @@ def test_record_ends_with_its_clone_or_agent(resource, is_kept):
     assert (stored(log) is not None) == is_kept
 
 
-@pytest.mark.parametrize("child", ["db", "sql"])
-def test_records_follow_a_renamed_clone(child):
-    log = recorded(N2)
-    record, promotion = stored(log), log.state.status.promotion_of("dbs")
-    clone = replace(DBS, name="new", child=replace(DBS.child, name=child))
-
-    log.accepted(Configure(text="", configuration=Configuration(resources=(clone,))))
-
-    assert log.state.status.replications == (replace(record, clone="new"),)
-    assert log.state.status.promotion_of("new").node == promotion.node
-
-
 @pytest.mark.parametrize(
     ("synchronous", "copies", "without", "expected"),
     [

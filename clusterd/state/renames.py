@@ -147,9 +147,10 @@ def _replacement(
     """Return the added primitive that runs the same agent in the same clone."""
     match top, new.top_of(top.name):
         case Clone(child=Primitive() as before), Clone(child=Primitive() as after):
-            if after.agent == before.agent and old.top_of(after.name) is None:
-                return after.name
-    return None
+            is_added = old.top_of(after.name) is None
+            return after.name if is_added and after.agent == before.agent else None
+        case _:
+            return None
 
 
 def _moved(records: Iterable[R], field: str, names: _Names) -> tuple[R, ...]:

@@ -141,7 +141,6 @@ def test_logical_slot_is_reported_before_and_after_a_switchover(bindir):
         site.bootstrap()
         site.sql("n1", "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')")
 
-        assert " dbname=postgres " in site.sql("n2", "SHOW primary_conninfo")
         assert "would lose the logical replication slots: feed" in site.rehearse("n1")
         site.parameters["warn_logical_slots"] = "no"
         assert [site.rehearse(each) for each in site.ports] == ["", ""]

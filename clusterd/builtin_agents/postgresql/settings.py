@@ -26,6 +26,7 @@ TARGETS = tuple(
     f"recovery_target{each}" for each in ("", "_lsn", "_name", "_time", "_xid")
 )
 _ALLOW_ALTER_SYSTEM_VERSION = 17
+_SYNC_SLOTS_VERSION = 17
 _NO_PRIMARY = "host=/no-primary port=1"
 """A replica reports that it has read all its WAL only once it tries to connect."""
 
@@ -40,7 +41,10 @@ def replica_settings(instance: Instance, source: str) -> dict[str, str]:
     """Return the settings of a server that follows `source`, if that is a peer."""
     name = replica_name(instance.node)
     where = instance.endpoint(source) if source in instance.peers else _NO_PRIMARY
-    login = f"{instance.login(source)} dbname=postgres"  # For `sync_replication_slots`.
+    login = instance.login(source)
+    # Only where it is of use: a new value reconnects the replica, which delays commits.
+    if int(instance.files.read("PG_VERSION") or 0) >= _SYNC_SLOTS_VERSION:
+        login += " dbname=postgres"
     return {
         "primary_conninfo": f"{login} application_name={name} {where}",
         "primary_slot_name": name,

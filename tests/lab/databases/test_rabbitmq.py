@@ -124,7 +124,8 @@ def test_two_members_split_and_keep_the_queues_of_both_sides(tmp_path):
 
         assert "only this node has: n2 in /" in shell(n1, "clusterctl status || true")
         assert len(outside("consume", n1.address, "n1")) == 5
-        shell(n2, KEEP_QUEUES)
+        # The first command also waits for a retry of the start, which fails again.
+        shell(n2, KEEP_QUEUES.replace("\n", " || true\n", 1))
         assert len(outside("consume", n2.address, "n2")) == 5
 
 

@@ -30,6 +30,7 @@ pytestmark = [
 SITES = [f"{name}-howto" for name in DATABASES]
 SITES += [f"{name}-default" for name, each in DATABASES.items() if each.untuned]
 LAG_SECONDS = 15.0
+START_TIMEOUT = 360.0
 WATCH_SECONDS = 40.0
 """Longer than any of the agents needs to create an empty database."""
 _LAG = """
@@ -185,8 +186,9 @@ def test_empty_data_directories(site, is_on_all):
             describe=lambda: site.manager.describe(host),
         )
         assert not site.seconds_served(began)
-        # A start that is still pending fails, and the command reports that.
-        shell(host, "clusterctl resource stop db --yes --wait || true")
+        # A pending start fails first, after its timeout if it waits for the others.
+        stop = "clusterctl resource stop db --yes --wait || true"
+        shell(host, stop, timeout=START_TIMEOUT + TIMEOUT)
         site.hosts.on_all(f"{empty}; cp -a /srv/kept/. {data}/", names)
         shell(host, "clusterctl cleanup db; clusterctl resource start db --no-wait")
     assert_nothing_lost(site)

@@ -35,14 +35,14 @@ def scripts(text):
     return [(each["title"].split(), each["body"]) for each in steps]
 
 
-def shell(host, script):
+def shell(host, script, timeout=TIMEOUT):
     """Run a script in /srv of a host, without a terminal; return its output."""
     done = subprocess.run(
         [*host.nsenter_command(), "env", _PATH, "sh", "-ec", f"cd /srv\n{script}"],
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
-        timeout=TIMEOUT,
+        timeout=timeout,
         check=False,
     )
     assert not done.returncode, f"{script}\n{done.stdout}{done.stderr}"

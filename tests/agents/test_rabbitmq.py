@@ -199,7 +199,7 @@ def test_nodes_form_one_cluster_and_keep_data_over_a_full_outage(
     await_code(second, 190, "raise `vm_memory_high_watermark`")
     assert second.run("start").code == 0, "it runs"
     rabbitmqctl(first, "eval", "rabbit_networking:stop_tcp_listener(5673).")
-    await_code(first, 1, "no AMQP listener")
+    await_code(first, 1, "Connection refused")
     for each in (first, second, second):
         assert each.run("stop", timeout=60).code == 0
     assert ctl(second, "epmd", "-names").code == 0, "others may need it"
@@ -429,7 +429,7 @@ def test_monitor_fails_a_node_that_a_restart_repairs(nodes: list[Resource]) -> N
     faults = {
         "stopped virtual hosts: /": stop_vhost,
         "application is not running": "rabbit:stop().",
-        "no AMQP listener": "rabbit_networking:stop_tcp_listener(5672).",
+        "Connection refused": "rabbit_networking:stop_tcp_listener(5672).",
     }
     for reason, fault in faults.items():
         start_all(nodes)
@@ -437,6 +437,24 @@ def test_monitor_fails_a_node_that_a_restart_repairs(nodes: list[Resource]) -> N
         assert rabbitmqctl(node, "eval", fault).code == 0
         await_code(node, 1, reason)
         assert node.run("stop", timeout=120).code == 0
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.long
+def test_open_listener_counts_although_its_record_is_gone(
+    nodes: list[Resource],
+) -> None:
+    (node,) = nodes
+    start_all(nodes)
+    forget = (  # As another node does when it loses contact with this one.
+        "mnesia:clear_table(rabbit_listener),"
+        " catch ets:delete_all_objects(rabbit_listener_ets),"
+        " rabbit_networking:node_listeners(node())."
+    )
+
+    assert rabbitmqctl(node, "eval", forget).stdout.strip() == "[]"
+
+    assert [examine(node).code for _ in range(3)] == [0] * 3
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)

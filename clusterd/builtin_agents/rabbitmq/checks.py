@@ -95,12 +95,11 @@ class Examination:
                 _PAUSED if health.is_paused else "the rabbit application is not running"
             )
         listener = f"amqp {self._listen}"
-        if not self._is_fixed and health is None:
+        listed = health.amqp_listeners if health is not None else ()
+        if not self._is_fixed and not listed:
             listener = read_text(path) or listener
-        elif not self._is_fixed and health is not None:
-            if not health.amqp_listeners:
-                return "RabbitMQ has no AMQP listener"
-            if not (on_tcp := [each for each in health.amqp_listeners if each[1]]):
+        elif not self._is_fixed:
+            if not (on_tcp := [each for each in listed if each[1]]):
                 return ""
             listener = "{} {}:{}".format(*on_tcp[0])
             if listener != read_text(path):
@@ -199,8 +198,7 @@ class Examination:
         """
         health = self.health
         if health is not None:
-            is_open = health.is_running and health.amqp_listeners
-            self.helps_to_restart = not is_open or self._is_listener_closed
+            self.helps_to_restart = not health.is_running or self._is_listener_closed
             return Outage(problem, is_certain=self.helps_to_restart)
         if suspension := self._service.suspension():
             self.helps_to_restart = True

@@ -30,7 +30,8 @@ class Health:
     amqp_listeners: "Sequence[tuple[str, str, int]]" = ()
     """The protocol, address and port of each; those without TLS come first.
 
-    The address of a Unix socket is empty."""
+    The address of a Unix socket is empty. RabbitMQ 3.10 replicates this list, and in a
+    partition can delete the entries of listeners that are open."""
 
     def __init__(
         self,

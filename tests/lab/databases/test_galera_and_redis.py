@@ -147,6 +147,10 @@ def test_redis_how_to_fails_over_and_the_former_primary_rejoins(tmp_path):
             site.await_whole()
             replicated, last = site.await_copies(), site.primary()
             empty, complete = site.others(last)
+            # The primary records a new replica only at its next monitor.
+            record = "clusterctl history | grep 'current replicas of' | tail -n 1"
+            both = f": {empty.name}, {complete.name}"
+            shell(last, f"until {record} | grep -q '{both}'; do sleep 0.5; done")
             for each in (last, empty):  # A running server keeps its open files.
                 shell(each, "rm -r /var/lib/redis/*")
             for each in (complete, last, empty):

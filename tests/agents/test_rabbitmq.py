@@ -480,6 +480,39 @@ def test_stopped_raft_log_ends_a_node_unless_it_has_other_queues(
 
 
 @pytest.mark.parametrize("nodes", [1], indirect=True)
+@pytest.mark.variation
+def test_replicas_that_are_down_are_named(nodes: list[Resource]) -> None:
+    (node,) = nodes
+    start_all(nodes)
+    for queue, kind in (("orders", "quorum"), ("gone", "quorum"), ("log", "stream")):
+        publish(node, queue, kind)
+    assert rabbitmqctl(node, "delete_queue", "gone").code == 0
+    assert [examine(node).code for _ in range(2)] == [0, 0]
+    stop = "ra:stop_server(quorum_queues, {'%2F_orders', node()})."
+
+    assert rabbitmqctl(node, "eval", stop).code == 0
+
+    await_code(node, 190, "replicas are down on this node: orders in /;")
+
+    assert node.run("stop", timeout=120).code == 0
+    former = Path(node.parameters["datadir"])
+    moved = node.having(datadir=str(former.rename(f"{former}-moved")))
+    start_all([moved])
+    states = rabbitmqctl(moved, "list_queues", "state").stdout.split()
+    outcome = [examine(moved) for _ in range(2)][-1]
+    assert outcome.code == (190 if "down" in states else 0)  # By RabbitMQ's version.
+    assert ("orders in /, the stream coordinator;" in outcome.reason) == (
+        "down" in states
+    )
+
+    assert moved.run("stop", timeout=120).code == 0
+    Path(moved.parameters["datadir"]).rename(former)
+    start_all(nodes)
+    assert [examine(node).code for _ in range(2)] == [0, 0]
+    assert client(node, "consume", "orders") == ["0"]
+
+
+@pytest.mark.parametrize("nodes", [1], indirect=True)
 @pytest.mark.long
 def test_virtual_host_that_cannot_start_causes_no_restart(
     nodes: list[Resource],

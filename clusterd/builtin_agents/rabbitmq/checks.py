@@ -144,6 +144,8 @@ class Examination:
             yield from self._cluster_warnings(health, serving)
             if stopped := self._stopped_since_start() & set(health.stopped_vhosts):
                 yield f"{NOT_SERVING}{_describe_vhosts(stopped)}; see RabbitMQ's log"
+            elif not health.stopped_logs:
+                yield from self._stopped_replicas(health)
         if not self._is_query_dropped and not self._is_refusing:
             yield from self._blocked_peers(serving)
         if warning := nearly_full(self._node.directory):
@@ -274,6 +276,14 @@ class Examination:
                 f"{NOT_SERVING if is_smaller else ''}this node is not in one RabbitMQ"
                 f" cluster with {', '.join(apart)}; stop the node whose data you do not"
                 " need, and move its data directory away"
+            )
+
+    def _stopped_replicas(self, health: Health) -> "Iterator[str]":
+        # A replica is also down while its queue is being declared or deleted.
+        if down := [e for e in health.stopped_replicas if self._lasts(f"replica {e}")]:
+            yield (
+                f"replicas are down on this node: {name_some(sorted(down))}; see"
+                " RabbitMQ's log. If the data was moved, mount it at its former path"
             )
 
     def _lasts(self, finding: str) -> bool:

@@ -23,6 +23,8 @@ class Health:
     stopped_vhosts: "Sequence[str]" = ()
     stopped_logs: "Sequence[str]" = ()
     """The Raft systems whose write-ahead log has ended, as it does on a full disk."""
+    stopped_replicas: "Sequence[str]" = ()
+    """The quorum queues, and the stream coordinator, whose local replica is down."""
     has_running_queues: bool = True
     """False if all queues are quorum queues, and their log has ended."""
     has_clients: bool = True

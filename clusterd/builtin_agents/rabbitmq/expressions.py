@@ -23,8 +23,35 @@ end end,
 """
 """RabbitMQ's own list of running nodes would wait for a node that is cut off."""
 
+_QUEUE_HELPERS = """
+Replicas = fun(Q) -> try rabbit_queue_type:get_nodes(Q)
+    catch error:undef -> maps:get(nodes, amqqueue:get_type_state(Q)) end end,
+Homes = fun(Q) -> case amqqueue:get_type(Q) of
+    rabbit_classic_queue -> [node(amqqueue:get_pid(Q))];
+    rabbit_quorum_queue -> Replicas(Q);
+    rabbit_stream_queue -> Replicas(Q);
+    _ -> []
+end end,
+Name = fun(Q) -> {resource, Host, _, Queue} = amqqueue:get_name(Q),
+    Text("~ts in ~ts", [Queue, Host]) end,
+Describe = fun(Queues) -> [
+    #{
+        name => Name(Q),
+        nodes => Homes(Q),
+        is_mirrored => Try(
+            fun() -> rabbit_policy:get(<<"ha-mode">>, Q) =/= undefined end, false)
+    }
+    || Q <- Queues, amqqueue:get_exclusive_owner(Q) =:= none
+] end,
+Durable = fun() -> case IsKhepri() of
+    true -> rabbit_db_queue:get_all_durable();
+    false -> ets:tab2list(rabbit_durable_queue)
+end end,
+"""
+
 HEALTH = (
     _HELPERS
+    + _QUEUE_HELPERS
     + """
 Alarm = fun
     ({{resource_limit, What, Node}, _}) -> #{resource => What, node => Node};
@@ -48,6 +75,9 @@ rabbit_json:encode(case rabbit:is_running() of
             #{names := #{wal := Wal}} <- [ra_system:fetch(S)],
             whereis(Wal) =:= undefined] end, []),
         IsQuorum = fun(Q) -> amqqueue:get_type(Q) =:= rabbit_quorum_queue end,
+        Down = fun(S) -> Try(fun() -> [N || {N, _} <- ra_directory:list_registered(S),
+            whereis(N) =:= undefined] end, []) end,
+        DownQueues = sets:from_list(Down(quorum_queues)),
         #{
             alarms => lists:map(Alarm, rabbit_alarm:get_alarms()),
             running_nodes => Running(),
@@ -56,6 +86,12 @@ rabbit_json:encode(case rabbit:is_running() of
             uses_khepri => IsKhepri(),
             stopped_vhosts => Stopped,
             stopped_logs => Logs,
+            stopped_replicas => Try(fun() -> [Name(Q) || not sets:is_empty(DownQueues),
+                Q <- rabbit_amqqueue:list(), IsQuorum(Q),
+                sets:is_element(element(1, amqqueue:get_pid(Q)), DownQueues),
+                lists:member(node(), Homes(Q))] end, []) ++ [
+                <<"the stream coordinator">>
+                || rabbit_stream_coordinator <- Down(coordination)],
             has_running_queues => not lists:member(quorum_queues, Logs) orelse Try(
                 fun() -> not lists:all(IsQuorum, rabbit_amqqueue:list()) end, true),
             has_clients => Stopped =:= [] orelse
@@ -96,32 +132,6 @@ rabbit_json:encode([[version, Text("~s", [rabbit_misc:version()])]] ++
 """
 )
 """Pairs of a name and a value. The connections and queues are those of this node."""
-
-_QUEUE_HELPERS = """
-Replicas = fun(Q) -> try rabbit_queue_type:get_nodes(Q)
-    catch error:undef -> maps:get(nodes, amqqueue:get_type_state(Q)) end end,
-Homes = fun(Q) -> case amqqueue:get_type(Q) of
-    rabbit_classic_queue -> [node(amqqueue:get_pid(Q))];
-    rabbit_quorum_queue -> Replicas(Q);
-    rabbit_stream_queue -> Replicas(Q);
-    _ -> []
-end end,
-Name = fun(Q) -> {resource, Host, _, Queue} = amqqueue:get_name(Q),
-    Text("~ts in ~ts", [Queue, Host]) end,
-Describe = fun(Queues) -> [
-    #{
-        name => Name(Q),
-        nodes => Homes(Q),
-        is_mirrored => Try(
-            fun() -> rabbit_policy:get(<<"ha-mode">>, Q) =/= undefined end, false)
-    }
-    || Q <- Queues, amqqueue:get_exclusive_owner(Q) =:= none
-] end,
-Durable = fun() -> case IsKhepri() of
-    true -> rabbit_db_queue:get_all_durable();
-    false -> ets:tab2list(rabbit_durable_queue)
-end end,
-"""
 
 SIDE = (
     _HELPERS

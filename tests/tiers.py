@@ -31,7 +31,7 @@ TIMED_IMPORTS = re.compile(
 """A file with one of these imports may have a real timeout."""
 QUICK = (
     *("unit", "golden", "tidy/test_repository.py"),
-    *("agents/test_dummy.py", "process/test_runner.py", "lab/test_cluster.py"),
+    *("agents/test_dummy.py", "lab/test_cluster.py"),
 )
 """The paths below `tests` that plain `scripts/test` runs."""
 NOT_QUICK = (
@@ -40,7 +40,9 @@ NOT_QUICK = (
     *("unit/web", "unit/config/keepalived/test_placement.py"),
     *("unit/cli/test_lasting_stops.py", "unit/cli/test_rollouts.py"),
     *("unit/cli/test_backup.py", "unit/views/test_incident_alerts.py"),
-    "unit/coordinator/test_remote_scheduling.py",
+    *("unit/coordinator/test_remote_scheduling.py", "unit/host/test_build.py"),
+    *("unit/config/cib/test_document.py", "unit/config/keepalived/test_syntax.py"),
+    *("unit/tools/test_cib_file.py", "unit/builtin_agents/test_galera_activity.py"),
     # These need more than `scripts/prepare test` installs.
     *("unit/installer", "unit/octavia_provider"),
 )

@@ -58,7 +58,6 @@ def rows_in(site, directory):
         site.program("pg_ctl", "-D", directory, "-m", "immediate", "stop")
 
 
-@pytest.mark.in_gate
 def test_replica_from_a_snapshot_is_promoted_only_with_the_override(pair):
     snapshot = pair.snapshot("n2")
     pair.write()

@@ -462,6 +462,7 @@ def test_server_keeps_its_data_over_a_stop_and_over_a_lost_lease(new_site, persi
     assert left == (["dump.rdb"] if persistence == SNAPSHOTS else [])
 
 
+@pytest.mark.variation
 def test_old_snapshots_on_all_servers_are_promoted_only_by_override(new_site):
     site = new_site
     site.configure(SNAPSHOTS)

@@ -76,6 +76,7 @@ def test_restart_setting_is_disabled_between_start_and_stop(host: SystemdHost) -
     assert (during, after) == ("no", "always")
 
 
+@pytest.mark.variation
 def test_start_and_stop_wait_for_the_job_to_finish(host: SystemdHost) -> None:
     began = time.monotonic()
     code, _ = host.clusterctl("run", "systemd:slow", "start")
@@ -87,6 +88,7 @@ def test_start_and_stop_wait_for_the_job_to_finish(host: SystemdHost) -> None:
     assert host.state("slow") == "inactive"
 
 
+@pytest.mark.variation
 def test_monitor_waits_for_an_activating_unit(host: SystemdHost) -> None:
     host.run("systemctl", "start", "--no-block", "slow")
 
@@ -94,6 +96,7 @@ def test_monitor_waits_for_an_activating_unit(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:slow", "stop")
 
 
+@pytest.mark.variation
 def test_monitor_waits_briefly_for_the_restart_of_a_required_unit(host):
     host.clusterctl("run", "systemd:stack", "start")
     host.run("sh", "-c", "touch /run/held; systemctl restart --no-block engine")
@@ -178,6 +181,7 @@ def test_probe_disables_restart_only_for_a_leased_unit(
     host.clusterctl("run", "systemd:web", "stop")
 
 
+@pytest.mark.variation
 def test_failed_job_reports_its_result_and_exit_status(host: SystemdHost) -> None:
     code, text = host.clusterctl("run", "systemd:bad", "start")
 
@@ -186,6 +190,7 @@ def test_failed_job_reports_its_result_and_exit_status(host: SystemdHost) -> Non
     assert "exit status 4" in host.clusterctl("run", "systemd:bad", "monitor")[1]
 
 
+@pytest.mark.variation
 def test_failed_start_has_the_message_and_status_of_the_command_that_failed(host):
     start, monitor = (
         host.clusterctl("run", "systemd:typo", each)[1] for each in ("start", "monitor")
@@ -195,6 +200,7 @@ def test_failed_start_has_the_message_and_status_of_the_command_that_failed(host
     assert "exit status 3 of ExecStartPre=" in monitor
 
 
+@pytest.mark.variation
 def test_template_instance_starts_and_stops(host: SystemdHost) -> None:
     assert host.clusterctl("run", "systemd:many@7", "start")[0] == 0
     assert host.state("many@7") == "active"
@@ -210,6 +216,7 @@ def test_unknown_unit_is_not_installed_and_a_similar_name_is_suggested(
     assert "Did you mean systemd:web?" in text
 
 
+@pytest.mark.variation
 def test_monitor_survives_a_restart_of_systemd_and_dbus(host: SystemdHost) -> None:
     host.clusterctl("run", "systemd:web", "start")
     again = "systemctl daemon-reexec & systemctl restart dbus.service & wait"
@@ -262,6 +269,7 @@ def test_api_service_monitor_fails_if_its_active_unit_hangs(host: SystemdHost) -
     assert host.state("api") in ("inactive", "failed")
 
 
+@pytest.mark.variation
 def test_process_agent_logs_to_the_journal_with_tag_and_priority(
     host: SystemdHost,
 ) -> None:

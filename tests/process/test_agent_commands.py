@@ -150,6 +150,7 @@ def test_secret_in_agent_output_is_masked(shop: Path) -> None:
     assert f"<{SECRET}>" in shown.out
 
 
+@pytest.mark.variation
 def test_timeout_comes_from_metadata_or_option(tmp_path: Path, shop: Path) -> None:
     shop.write_text(SHOP.replace("start) ", "start) sleep 30; "))
 
@@ -183,6 +184,7 @@ def test_interrupted_run_leaves_no_agent_or_runner(
     wait_for_exit(runner)
 
 
+@pytest.mark.variation
 def test_recurring_monitor_gets_interval_and_check_level(shop: Path) -> None:
     shop.write_text(
         SHOP.replace("monitor) ", "monitor) env | grep -E 'LEVEL|interval|name'; ")
@@ -271,6 +273,7 @@ def test_lint_reports_agent_defect(
     assert expected in agent("lint", shop, "port=80", "--lifecycle").out
 
 
+@pytest.mark.variation
 def test_lint_shows_the_last_error_of_an_agent_that_cannot_run(shop: Path) -> None:
     shop.write_text("#!/usr/bin/env python3\nimport absent_library\n")
 
@@ -312,6 +315,7 @@ def test_trace_goes_to_stderr_and_keeps_result(shop: Path) -> None:
     assert result.code == 1
 
 
+@pytest.mark.variation
 def test_python_trace_omits_the_standard_library(tmp_path: Path) -> None:
     file = tmp_path / "Mine"
     assert agent("new", file).code == 0

@@ -37,6 +37,7 @@ def _play(seed: int, nodes: int = 3) -> RunResult:
 _play_once = functools.cache(_play)
 
 
+@pytest.mark.variation_except_first
 @pytest.mark.parametrize("seed", _some([0, *FOUND_BUGS], 3))
 def test_cluster_keeps_all_invariants_and_converges(seed: int) -> None:
     result = _play_once(seed)

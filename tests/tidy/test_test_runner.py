@@ -225,6 +225,7 @@ def test_long_run_resumes_until_the_sources_change(project: Path) -> None:
 
 
 @pytest.mark.lab
+@pytest.mark.variation
 def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
     project: Path,
 ) -> None:
@@ -253,6 +254,7 @@ def test_process_and_lab_tiers_overlap_in_separate_pid_namespaces(
 
 
 @pytest.mark.lab
+@pytest.mark.variation
 def test_interrupt_tears_down_both_lanes_and_starts_no_stage(project: Path) -> None:
     (project / "test_x.py").write_text(WAITING)
     files = [project / each for each in ("test_process", "test_lab")]
@@ -282,6 +284,7 @@ def test_run_fails_and_names_the_tests_that_were_left_out(project: Path) -> None
     assert [each["outcome"] for each in others] == ["not run"] * 2
 
 
+@pytest.mark.variation
 def test_cpu_time_of_a_stage_and_a_file_includes_their_daemons(project: Path) -> None:
     (project / "test_x.py").write_text(DETACHING)
 

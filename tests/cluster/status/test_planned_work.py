@@ -123,7 +123,7 @@ DISABLED = "app: {agent: test:Echo, meta: {target-role: stopped, "
 @pytest.mark.parametrize(
     ("kind", "start"),
     [
-        ("three", 2.0),
+        pytest.param("three", 2.0, marks=pytest.mark.variation),
         ("tiebreaker", 2.0),
         ("one", 30.0),
         pytest.param("fence", 15.0, marks=pytest.mark.long),  # Its timeout is 20 s.

@@ -88,10 +88,11 @@ def play(site, sequence, *, settles):
         assert world.state(NODES[0]).fencings == ()
 
 
-@pytest.mark.long_except(
-    *(f"1-{kind}-{pace}" for kind in SITES for pace in ("at once", "settled")),
-    *("2-bare-settled", "2-tiebreaker-at once"),
-)
+SINGLE_FAULTS = [f"1-{e}-{pace}" for e in SITES for pace in ("at once", "settled")]
+
+
+@pytest.mark.long_except(*SINGLE_FAULTS, "2-bare-settled", "2-tiebreaker-at once")
+@pytest.mark.variation_except(*SINGLE_FAULTS)
 @pytest.mark.parametrize("settles", [False, True], ids=["at once", "settled"])
 @pytest.mark.parametrize("kind", SITES)
 @pytest.mark.parametrize("length", LENGTHS)

@@ -21,6 +21,7 @@ PID = "cat /var/lib/rabbitmq/mnesia/rabbit@n3.pid"
 @pytest.mark.parametrize(
     "is_tuned", [True, pytest.param(False, marks=pytest.mark.long)]
 )
+@pytest.mark.variation
 def test_network_cut_loses_no_confirmed_message(tmp_path, is_tuned):
     with debian_hosts(tmp_path, ("rabbitmq-server",)) as hosts:
         n1, n2, n3 = hosts.rack.hosts

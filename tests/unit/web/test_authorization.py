@@ -73,6 +73,7 @@ def _outcomes(site, client):
 
 
 @pytest.mark.parametrize("case", ["none", "unknown", "expired", "login code"])
+@pytest.mark.variation_except_first
 def test_every_route_refuses_a_request_without_a_valid_token(site, case):
     client = site.client(None)
     if case != "none":
@@ -114,6 +115,7 @@ def test_load_balancer_token_gets_nothing_from_other_routes(site):
         {"Origin": "http://127.0.0.1:1"},
     ],
 )
+@pytest.mark.variation_except_first
 def test_every_change_by_cookie_needs_the_csrf_token_and_origin(site, headers):
     browser = site.browser()
     browser.headers.update(headers)

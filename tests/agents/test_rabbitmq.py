@@ -469,13 +469,17 @@ def test_stopped_raft_log_ends_a_node_unless_it_has_other_queues(
         "[{catch exit(whereis(ra_log_wal), kill), timer:sleep(50)}"
         " || _ <- lists:seq(1, 100)]."
     )
+    is_khepri = uses_khepri(node)
 
     assert rabbitmqctl(node, "eval", stop_log).code == 0
 
-    outcomes = [examine(node) for _ in range(3)]
-    assert [each.code for each in outcomes] == [190] * 3
-    assert outcomes[-1].reason.startswith("not serving: the Raft log of quorum_queues")
-    assert rabbitmqctl(node, "delete_queue", "orders").code == 0
+    if is_khepri:  # It ends with the log, and no queue works without it.
+        assert client(node, "publish", "orders", "classic", "1", "10") == []
+    else:
+        outcomes = [examine(node) for _ in range(3)]
+        assert [each.code for each in outcomes] == [190] * 3
+        assert outcomes[-1].reason.startswith("not serving: the Raft log of quorum_")
+        assert rabbitmqctl(node, "delete_queue", "orders").code == 0
     await_code(node, 1, "the Raft log of quorum_queues")
 
 
@@ -873,12 +877,14 @@ def test_replacement_node_takes_over_the_replicas(
     assert third.run("start", timeout=TIMEOUT).code == 0
     assert replicas() == "3"
     assert replicas("events") == "3"
+    assert [examine(each).reason for each in nodes * 2] == [""] * 6
 
     crash(third)
     fewer = first.having(members=members_to(2))
     assert fewer.run("reload-agent", timeout=60).code == 0
     assert replicas() == "2"
     assert name(third) not in rabbitmqctl(first, "cluster_status").stdout
+    assert [examine(fewer).reason for _ in range(2)] == [""] * 2
 
 
 @pytest.mark.long

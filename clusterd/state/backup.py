@@ -29,7 +29,7 @@ from clusterd.state.files import keep_used_agents
 from clusterd.state.held_settings import carry, replace_setting_holds
 from clusterd.state.history import accept, entry
 from clusterd.state.load_balancers.api_records import declared_configuration
-from clusterd.state.renames import follow_renames
+from clusterd.state.renames import follow_renames, refuse_running_rename
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 from clusterd.state.secrets import with_revisions
@@ -117,6 +117,8 @@ def restore(state: Replicated, command: Restore) -> tuple[Replicated, Reply]:
             hint="clusterctl config log",
         )
     saved = command.saved
+    if refused := refuse_running_rename(state, saved.configuration):
+        return state, refused
     state = follow_renames(state, saved.configuration)
     holds = _restored_holds(state, saved)
     record = RestoreRecord(

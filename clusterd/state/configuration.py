@@ -35,7 +35,7 @@ from clusterd.state.load_balancers import api_records
 from clusterd.state.promotions import accept_outdated
 from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.removed import remember_removed
-from clusterd.state.renames import follow_renames, refuse_renamed_primary
+from clusterd.state.renames import follow_renames, refuse_running_rename
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import (
     Accepted,
@@ -83,7 +83,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
     new = api_records.with_api_balancers(state, declared, command.adopted)
     if isinstance(new, Refused):
         return state, new
-    for refuse in (refuse_orphans, _refuse_exclusive, refuse_renamed_primary):
+    for refuse in (refuse_orphans, _refuse_exclusive, refuse_running_rename):
         if refused := refuse(state, new):
             return state, refused
     held = replace(state, status=replace(state.status, holds=holds))

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from typing import TypeVar
 
-from clusterd.model.activity import may_be_promoted
+from clusterd.model.activity import may_be_active
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.configuration import Configuration
 from clusterd.model.format_changes import RENAMED_DATA_FORMAT
@@ -47,24 +47,24 @@ def primitives_in(resource: Resource) -> Iterator[Primitive]:
     return (each for each in nested(resource) if isinstance(each, Primitive))
 
 
-def refuse_renamed_primary(state: Replicated, new: Configuration) -> Refused | None:
-    """Refuse a new name for a running primary that keeps a replication record.
+def refuse_running_rename(state: Replicated, new: Configuration) -> Refused | None:
+    """Refuse a new name for a running primitive that keeps a replication record.
 
-    It would be demoted under its former name, and so could not record its replicas.
+    It would be promoted or demoted under its former name, and could record nothing.
     """
     names = _new_names(state, new) if state.status.replications else {}
     for record in state.status.replications:
         primitive = replicated_primitive(state.configuration, record.clone)
         if primitive is None or primitive.name not in names:
             continue
-        member = state.member(record.primary)
-        history = state.status.of(record.primary, primitive.name)
-        if member and member.state is MemberState.ONLINE and may_be_promoted(history):
-            return not_safe(
-                f"{primitive.name} cannot be renamed while it is promoted on"
-                f" {record.primary}: all its servers would stop without a handover",
-                hint=f"clusterctl resource stop {record.clone} --wait",
-            )
+        for member in (e for e in state.members if e.state is MemberState.ONLINE):
+            history = state.status.of(member.name, primitive.name)
+            if may_be_active(history) if history else member.name == record.primary:
+                return not_safe(
+                    f"{primitive.name} cannot be renamed while it runs on"
+                    f" {member.name}: all its servers would stop without a handover",
+                    hint=f"clusterctl resource stop {record.clone} --wait",
+                )
     return None
 
 

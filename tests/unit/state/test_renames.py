@@ -13,7 +13,7 @@ from clusterd.state.command import Configure, ReportReplication, Restore, SetHol
 from clusterd.state.formats import FORMAT
 from clusterd.state.renames import follow_renames
 from clusterd.state.reply import Refusal
-from tests.unit.state.log import DBS, N1, N2, promoted_on_n1
+from tests.unit.state.log import DBS, N1, N2, N3, promoted_on_n1
 
 RECORD = ReplicationRecord(
     clone="dbs", agent=str(DBS.child.agent), revision=1, primary=N1
@@ -47,11 +47,16 @@ def test_records_and_bans_follow_a_renamed_clone(log):
     assert [each.resource for each in status.holds] == ["new"]
 
 
-def test_primitive_is_renamed_only_after_its_demotion(log):
+def test_primitive_is_renamed_only_after_its_stop(log):
     renaming = configure(clone("new", "sql"))
     assert log.refused(renaming).why is Refusal.NOT_SAFE
 
     log.do(N1, "demote", "db:0")
+    assert log.refused(renaming).why is Refusal.NOT_SAFE
+    log.do(N1, "stop", "db:0")
+    assert "runs on n2" in log.refused(renaming).text
+    log.do(N2, "stop", "db:1")
+    log.do(N3, "stop", "db:2")
     log.accepted(renaming)
 
     assert log.state.status.replications == (replace(RECORD, clone="new"),)
@@ -64,6 +69,15 @@ def test_record_follows_the_name_in_a_restored_backup(log):
     log.accepted(Restore(saved=saved, base=log.state.version, fingerprint=""))
 
     assert log.state.status.replications == (RECORD,)
+
+
+def test_restore_does_not_rename_a_running_primitive(log):
+    renamed = Configuration(resources=(clone("dbs", "sql"),))
+    saved = replace(saved_part(log.state), configuration=renamed)
+
+    refused = log.refused(Restore(saved=saved, base=log.state.version, fingerprint=""))
+
+    assert "db cannot be renamed" in refused.text
 
 
 @pytest.mark.parametrize(

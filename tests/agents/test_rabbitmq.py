@@ -877,6 +877,7 @@ def test_replacement_node_takes_over_the_replicas(
     assert third.run("start", timeout=TIMEOUT).code == 0
     assert replicas() == "3"
     assert replicas("events") == "3"
+    assert any(Path(third.parameters["datadir"]).glob("**/stream/*events*/*.segment"))
     assert [examine(each).reason for each in nodes * 2] == [""] * 6
 
     crash(third)

@@ -172,6 +172,19 @@ rabbit_json:encode(Describe(ets:tab2list(rabbit_durable_queue)))
 The VM reads a copy and connects to no node, because Mnesia would replace the tables.
 """
 
+_SHRINK_STREAMS = (
+    _HELPERS
+    + _QUEUE_HELPERS
+    + """
+rabbit_json:encode(#{removed => length([
+    rabbit_stream_coordinator:delete_replica(
+        maps:get(name, amqqueue:get_type_state(Q)), Gone)
+    || Q <- Durable(), amqqueue:get_type(Q) =:= rabbit_stream_queue,
+    lists:member(Gone, Homes(Q)), length(Homes(Q)) > 1
+])})
+"""
+)
+
 _GROW_STREAMS = (
     _HELPERS
     + _QUEUE_HELPERS
@@ -190,6 +203,15 @@ end,
 rabbit_json:encode(#{failed => lists:append([Add(Q, 5) || Q <- Durable(), Lacks(Q)])})
 """
 )
+
+
+def shrink_streams(node: str) -> str:
+    """Return the expression that removes the replicas of `node` from all streams.
+
+    RabbitMQ 3.10 keeps those of a forgotten node, and restarts them while that node
+    boots. Their files make it look used, so it would not join.
+    """
+    return f"Gone = '{node}',{_SHRINK_STREAMS}"
 
 
 def grow_streams(*, is_for_all: bool) -> str:

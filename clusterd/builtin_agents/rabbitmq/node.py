@@ -144,6 +144,11 @@ class RabbitNode:
                     f" {self.directory} is empty, and no queue needs its data"
                 )
                 break
+        try:
+            shrink, peer = expressions.shrink_streams(self.name), next(iter(sides))
+            self._evaluate(shrink, peer, seconds=self._call.remaining() / 4)
+        except OSError as error:
+            log_warning(f"cannot remove the former replicas of streams: {error}")
         replace_file(self._joining, "")
         log_info(f"joining {', '.join(sides)}")
         names = ",".join(f"'{each}'" for each in sides)

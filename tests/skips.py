@@ -16,6 +16,7 @@ ALLOWED = (
     "needs a cgroup that limits memory",
     "cgroup v1",
     "needs RabbitMQ 4",  # Debian 12 has 3.10.
+    "needs --postgresql with version",  # It has 15.
 )
 """Patterns for the only reasons to skip under `--no-skips`."""
 

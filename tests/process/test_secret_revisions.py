@@ -159,4 +159,5 @@ def test_certificate_that_only_haproxy_rejects_is_refused(nodes, tmp_path):
 
     assert {_secrets(each)["pem"] for each in nodes} == {good.strip()}
     renewed = certificate(tmp_path / "pem", days=60).read_text()
-    assert _set(first, "pem", renewed) == {"name": "pem", "missed": []}
+    answer = _set(first, "pem", renewed)
+    assert answer == {"name": "pem", "missed": [], "replaced": True}

@@ -11,7 +11,7 @@ import pytest
 
 from scripts.lab.cluster import ROOT
 from scripts.lab.rack import call, cgroup2_root
-from scripts.lab.testbed import boot_now
+from scripts.lab.testbed import boot_now, wall_now
 from scripts.packages.cpython import MINOR_VERSION
 from tests.lab.debian import (
     PortablePackages,
@@ -198,7 +198,7 @@ def test_tutorial_survives_a_power_cut_and_the_packages_can_be_removed(
 
 def packages_with_python(directory, version):
     """Build the portable packages of this checkout with another CPython."""
-    source = copy_source(directory)
+    source = copy_source(directory, date=f"@{int(wall_now())} +0000")
     module = source / "scripts/packages/cpython.py"
     text, count = re.subn(
         r"(?m)^MINOR_VERSION = .*", f"MINOR_VERSION = {version!r}", module.read_text()

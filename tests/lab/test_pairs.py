@@ -222,6 +222,7 @@ def test_imported_pair_keeps_its_holder_beside_a_hung_guard(pair: Service, impor
     pair.assert_uninterrupted(began)
 
 
+@pytest.mark.long  # Its bound holds only without other tests beside it.
 def test_imported_pair_has_one_holder_within_2_s_of_contact(pair: Service, imported):
     nodes, switch = pair.configure(imported), pair.cluster.lab.switch
     heal = switch.drop_randomly(paths_among(nodes), 100)
